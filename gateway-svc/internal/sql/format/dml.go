@@ -5,56 +5,56 @@ import (
 	"nodedb.internal/gateway-svc/internal/sql/ast"
 )
 
-// statement writes any statement that is allowed in a CTE.
-func (f *formatter) statement(s ast.Stmt) {
+// writeStatement writes any statement that is allowed in a CTE.
+func (f *formatter) writeStatement(s ast.Stmt) {
 	switch s := s.(type) {
 	case *ast.Select:
-		f.query(s)
+		f.writeQuery(s)
 	case *ast.Insert:
-		f.insert(s)
+		f.writeInsert(s)
 	case *ast.Update:
 		if s.With != nil {
-			f.with(s.With)
+			f.writeWith(s.With)
 		}
 		f.add("UPDATE ")
-		f.table(&s.Table)
-		f.assigns(s.Set)
+		f.writeTable(&s.Table)
+		f.writeAssignments(s.Set)
 		for i, t := range s.From {
 			f.add([...]string{" FROM ", ", "}[min(i, 1)])
-			f.table(t)
+			f.writeTable(t)
 		}
-		f.where(s.Where)
-		f.returning(s.Returning)
+		f.writeWhere(s.Where)
+		f.writeReturning(s.Returning)
 	case *ast.Delete:
 		if s.With != nil {
-			f.with(s.With)
+			f.writeWith(s.With)
 		}
 		f.add("DELETE FROM ")
-		f.table(&s.Table)
+		f.writeTable(&s.Table)
 		for i, t := range s.Using {
 			f.add([...]string{" USING ", ", "}[min(i, 1)])
-			f.table(t)
+			f.writeTable(t)
 		}
-		f.where(s.Where)
-		f.returning(s.Returning)
+		f.writeWhere(s.Where)
+		f.writeReturning(s.Returning)
 	}
 }
 
-func (f *formatter) where(x ast.Expr) {
+func (f *formatter) writeWhere(x ast.Expr) {
 	if x != nil {
 		f.add(" WHERE ")
-		f.expr(x)
+		f.writeExpr(x)
 	}
 }
 
-func (f *formatter) returning(list []ast.Target) {
+func (f *formatter) writeReturning(list []ast.Target) {
 	if list != nil {
 		f.add(" RETURNING")
-		f.targets(list)
+		f.writeTargets(list)
 	}
 }
 
-func (f *formatter) columns(list []ast.ColumnTarget) {
+func (f *formatter) writeColumns(list []ast.ColumnTarget) {
 	for i, c := range list {
 		if i > 0 {
 			f.add(", ")
@@ -62,7 +62,7 @@ func (f *formatter) columns(list []ast.ColumnTarget) {
 		f.add(sql.QuoteName(c.Name))
 		for _, s := range c.Path {
 			if s.Index != nil {
-				f.subscript(*s.Index)
+				f.writeSubscript(*s.Index)
 			} else {
 				f.add(".", sql.QuoteName(s.Field))
 			}
@@ -70,41 +70,41 @@ func (f *formatter) columns(list []ast.ColumnTarget) {
 	}
 }
 
-func (f *formatter) assigns(list []ast.Assign) {
+func (f *formatter) writeAssignments(list []ast.Assign) {
 	for i, a := range list {
 		f.add([...]string{" SET ", ", "}[min(i, 1)])
 		if a.Multi {
 			f.add("(")
 		}
-		f.columns(a.Columns)
+		f.writeColumns(a.Columns)
 		if a.Multi {
 			f.add(")")
 		}
 		f.add(" = ")
-		f.expr(a.Value)
+		f.writeExpr(a.Value)
 	}
 }
 
-func (f *formatter) insert(s *ast.Insert) {
+func (f *formatter) writeInsert(s *ast.Insert) {
 	if s.With != nil {
-		f.with(s.With)
+		f.writeWith(s.With)
 	}
 	f.add(map[bool]string{true: "UPSERT INTO ", false: "INSERT INTO "}[s.Upsert])
-	f.name(s.Table)
-	f.alias(s.Alias)
+	f.writeName(s.Table)
+	f.writeAlias(s.Alias)
 	if s.Columns != nil {
 		f.add(" (")
-		f.columns(s.Columns)
+		f.writeColumns(s.Columns)
 		f.add(")")
 	}
 	f.add([...]string{"", " OVERRIDING USER VALUE", " OVERRIDING SYSTEM VALUE"}[s.Overriding])
 	switch {
 	case s.Query != nil:
 		f.add(" ")
-		f.query(s.Query)
+		f.writeQuery(s.Query)
 	case s.Documents != nil:
 		f.add(" [")
-		f.exprs(s.Documents)
+		f.writeExprs(s.Documents)
 		f.add("]")
 	default:
 		f.add(" DEFAULT VALUES")
@@ -112,7 +112,7 @@ func (f *formatter) insert(s *ast.Insert) {
 	if c := s.OnConflict; c != nil {
 		f.onConflict(c)
 	}
-	f.returning(s.Returning)
+	f.writeReturning(s.Returning)
 }
 
 func (f *formatter) onConflict(c *ast.OnConflict) {
@@ -129,32 +129,32 @@ func (f *formatter) onConflict(c *ast.OnConflict) {
 			f.indexPart(part)
 		}
 		f.add(")")
-		f.where(c.IndexWhere)
+		f.writeWhere(c.IndexWhere)
 	}
 	if c.DoNothing {
 		f.add(" DO NOTHING")
 		return
 	}
 	f.add(" DO UPDATE")
-	f.assigns(c.Set)
-	f.where(c.Where)
+	f.writeAssignments(c.Set)
+	f.writeWhere(c.Where)
 }
 
 func (f *formatter) indexPart(p ast.IndexPart) {
 	if p.Expr != nil {
 		f.add("(")
-		f.expr(p.Expr)
+		f.writeExpr(p.Expr)
 		f.add(")")
 	} else {
 		f.add(sql.QuoteName(p.Column))
 	}
 	if p.Collation != nil {
 		f.add(" COLLATE ")
-		f.name(*p.Collation)
+		f.writeName(*p.Collation)
 	}
 	if p.OpClass != nil {
 		f.add(" ")
-		f.name(*p.OpClass)
+		f.writeName(*p.OpClass)
 	}
 	switch {
 	case p.Desc:

@@ -8,9 +8,9 @@ import (
 	"nodedb.internal/gateway-svc/internal/sql/ast"
 )
 
-// expr writes an expression.
-func (f *formatter) expr(x ast.Expr) {
-	switch x := swapped(f, x).(type) {
+// writeExpr writes an expression.
+func (f *formatter) writeExpr(x ast.Expr) {
+	switch x := applySwap(f, x).(type) {
 	case nil:
 		f.add("NULL")
 	case *ast.ColumnRef:
@@ -27,106 +27,106 @@ func (f *formatter) expr(x ast.Expr) {
 			f.add("*")
 		}
 	case *ast.Literal:
-		f.literal(x)
+		f.writeLiteral(x)
 	case *ast.Param:
 		f.add("$", strconv.Itoa(x.Number))
 	case *ast.Unary:
 		f.add(operatorName(x.OpName), " ")
-		f.operand(x.X)
+		f.writeOperand(x.X)
 	case *ast.Binary:
-		f.operand(x.L)
+		f.writeOperand(x.L)
 		f.add(" ", operatorName(x.OpName), " ")
-		f.operand(x.R)
+		f.writeOperand(x.R)
 	case *ast.And:
-		f.chain(x.Args, " AND ")
+		f.writeOperatorChain(x.Args, " AND ")
 	case *ast.Or:
-		f.chain(x.Args, " OR ")
+		f.writeOperatorChain(x.Args, " OR ")
 	case *ast.Not:
 		f.add("NOT ")
-		f.operand(x.X)
+		f.writeOperand(x.X)
 	case *ast.IsNull:
-		f.operand(x.X)
-		f.add(" IS", not(x.Not), " NULL")
+		f.writeOperand(x.X)
+		f.add(" IS", notKeyword(x.Not), " NULL")
 	case *ast.IsBool:
-		f.operand(x.X)
-		f.add(" IS", not(x.Not), " ", [...]string{"TRUE", "FALSE", "UNKNOWN"}[x.Test])
+		f.writeOperand(x.X)
+		f.add(" IS", notKeyword(x.Not), " ", [...]string{"TRUE", "FALSE", "UNKNOWN"}[x.Test])
 	case *ast.IsDistinct:
-		f.operand(x.L)
-		f.add(" IS", not(x.Not), " DISTINCT FROM ")
-		f.operand(x.R)
+		f.writeOperand(x.L)
+		f.add(" IS", notKeyword(x.Not), " DISTINCT FROM ")
+		f.writeOperand(x.R)
 	case *ast.IsNormalized:
-		f.operand(x.X)
-		f.add(" IS", not(x.Not), " ", strings.ToUpper(x.Form), " NORMALIZED")
+		f.writeOperand(x.X)
+		f.add(" IS", notKeyword(x.Not), " ", strings.ToUpper(x.Form), " NORMALIZED")
 	case *ast.Between:
-		f.operand(x.X)
-		f.add(not(x.Not), " BETWEEN ")
+		f.writeOperand(x.X)
+		f.add(notKeyword(x.Not), " BETWEEN ")
 		if x.Symmetric {
 			f.add("SYMMETRIC ")
 		}
-		f.operand(x.Lo)
+		f.writeOperand(x.Lo)
 		f.add(" AND ")
-		f.operand(x.Hi)
+		f.writeOperand(x.Hi)
 	case *ast.Like:
-		f.operand(x.X)
-		f.add(not(x.Not), [...]string{" LIKE ", " ILIKE ", " SIMILAR TO "}[x.Kind])
-		f.operand(x.Pattern)
+		f.writeOperand(x.X)
+		f.add(notKeyword(x.Not), [...]string{" LIKE ", " ILIKE ", " SIMILAR TO "}[x.Kind])
+		f.writeOperand(x.Pattern)
 		if x.Escape != nil {
 			f.add(" ESCAPE ")
-			f.operand(x.Escape)
+			f.writeOperand(x.Escape)
 		}
 	case *ast.In:
-		f.operand(x.X)
-		f.add(not(x.Not), " IN (")
+		f.writeOperand(x.X)
+		f.add(notKeyword(x.Not), " IN (")
 		if x.Query != nil {
-			f.query(x.Query)
+			f.writeQuery(x.Query)
 		} else {
-			f.exprs(x.List)
+			f.writeExprs(x.List)
 		}
 		f.add(")")
 	case *ast.Quantified:
-		f.quantified(x)
+		f.writeQuantified(x)
 	case *ast.Subquery:
 		f.add([...]string{"(", "EXISTS (", "ARRAY("}[x.Kind])
-		f.query(x.Query)
+		f.writeQuery(x.Query)
 		f.add(")")
 	case *ast.ArrayCtor:
 		f.add("ARRAY")
-		f.elements(x)
+		f.writeArrayElements(x)
 	case *ast.RowCtor:
 		if x.Explicit || len(x.Fields) < 2 {
 			f.add("ROW")
 		}
 		f.add("(")
-		f.exprs(x.Fields)
+		f.writeExprs(x.Fields)
 		f.add(")")
 	case *ast.Cast:
-		f.cast(x)
+		f.writeCast(x)
 	case *ast.Func:
-		f.call(x)
+		f.writeCall(x)
 	case *ast.NamedArg:
 		f.add(sql.QuoteName(x.Name), " => ")
-		f.expr(x.X)
+		f.writeExpr(x.X)
 	case *ast.Collate:
-		f.operand(x.X)
+		f.writeOperand(x.X)
 		f.add(" COLLATE ")
-		f.name(x.Name)
+		f.writeName(x.Name)
 	case *ast.Case:
 		f.caseExpr(x)
 	case *ast.Coalesce:
 		f.add("COALESCE(")
-		f.exprs(x.Args)
+		f.writeExprs(x.Args)
 		f.add(")")
 	case *ast.MinMax:
 		f.add(map[bool]string{true: "GREATEST(", false: "LEAST("}[x.Greatest])
-		f.exprs(x.Args)
+		f.writeExprs(x.Args)
 		f.add(")")
 	case *ast.NullIf:
 		f.add("NULLIF(")
-		f.exprs([]ast.Expr{x.L, x.R})
+		f.writeExprs([]ast.Expr{x.L, x.R})
 		f.add(")")
 	case *ast.Grouping:
 		f.add("GROUPING(")
-		f.exprs(x.Args)
+		f.writeExprs(x.Args)
 		f.add(")")
 	case *ast.Field:
 		f.fieldOperand(x.X)
@@ -137,13 +137,13 @@ func (f *formatter) expr(x ast.Expr) {
 	case *ast.Subscript:
 		if _, nested := x.X.(*ast.Subscript); nested { // without parentheses, the two subscripts would be parsed as one
 			f.add("(")
-			f.expr(x.X)
+			f.writeExpr(x.X)
 			f.add(")")
 		} else {
 			f.subscriptOperand(x.X)
 		}
 		for _, i := range x.Index {
-			f.subscript(i)
+			f.writeSubscript(i)
 		}
 	case *ast.SQLValue:
 		f.sqlValue(x)
@@ -152,14 +152,14 @@ func (f *formatter) expr(x ast.Expr) {
 	case *ast.CurrentOf:
 		f.add("CURRENT OF ", sql.QuoteName(x.Cursor))
 	case *ast.Document:
-		f.document(x)
+		f.writeDocument(x)
 	case *ast.DocArray:
 		f.add("[")
-		f.exprs(x.Elems)
+		f.writeExprs(x.Elems)
 		f.add("]")
 	case *ast.XML:
 		f.add(x.Name, "(")
-		f.exprs(x.Args)
+		f.writeExprs(x.Args)
 		f.add(")")
 	}
 }
@@ -169,24 +169,24 @@ func (f *formatter) expr(x ast.Expr) {
 func (f *formatter) fieldOperand(x ast.Expr) {
 	if _, ok := x.(*ast.ColumnRef); ok {
 		f.add("(")
-		f.expr(x)
+		f.writeExpr(x)
 		f.add(")")
 		return
 	}
 	f.subscriptOperand(x)
 }
 
-func (f *formatter) chain(args []ast.Expr, op string) {
+func (f *formatter) writeOperatorChain(args []ast.Expr, op string) {
 	for i, x := range args {
 		if i > 0 {
 			f.add(op)
 		}
-		f.operand(x)
+		f.writeOperand(x)
 	}
 }
 
-func (f *formatter) quantified(x *ast.Quantified) {
-	f.operand(x.X)
+func (f *formatter) writeQuantified(x *ast.Quantified) {
+	f.writeOperand(x.X)
 	op := operatorName(x.OpName)
 	if x.Schema == "" {
 		switch x.Op {
@@ -202,14 +202,14 @@ func (f *formatter) quantified(x *ast.Quantified) {
 	}
 	f.add(" ", op, map[bool]string{true: " ALL (", false: " ANY ("}[x.All])
 	if x.Query != nil {
-		f.query(x.Query)
+		f.writeQuery(x.Query)
 	} else {
-		f.expr(x.Array)
+		f.writeExpr(x.Array)
 	}
 	f.add(")")
 }
 
-func (f *formatter) elements(a *ast.ArrayCtor) {
+func (f *formatter) writeArrayElements(a *ast.ArrayCtor) {
 	f.add("[")
 	for i, x := range a.Elems {
 		if i > 0 {
@@ -217,15 +217,15 @@ func (f *formatter) elements(a *ast.ArrayCtor) {
 		}
 		if inner, ok := x.(*ast.ArrayCtor); ok && inner.At >= 0 {
 			f.add("ARRAY")
-			f.elements(inner)
+			f.writeArrayElements(inner)
 			continue
 		}
-		f.expr(x)
+		f.writeExpr(x)
 	}
 	f.add("]")
 }
 
-func (f *formatter) cast(x *ast.Cast) {
+func (f *formatter) writeCast(x *ast.Cast) {
 	switch x.Style {
 	case ast.CastPrefix:
 		if x.Type.Interval != 0 {
@@ -234,18 +234,18 @@ func (f *formatter) cast(x *ast.Cast) {
 			f.typeName(x.Type)
 		}
 		f.add(" ")
-		f.expr(x.X)
+		f.writeExpr(x.X)
 		if x.Type.Interval != 0 {
 			f.add(x.Type.Interval.String())
 			if len(x.Type.Mods) > 0 {
 				f.add("(")
-				f.exprs(x.Type.Mods)
+				f.writeExprs(x.Type.Mods)
 				f.add(")")
 			}
 		}
 	case ast.CastFunction:
 		f.add("CAST(")
-		f.expr(x.X)
+		f.writeExpr(x.X)
 		f.add(" AS ")
 		f.typeName(x.Type)
 		f.add(")")
@@ -253,10 +253,10 @@ func (f *formatter) cast(x *ast.Cast) {
 		// As in PostgreSQL's output, literals other than strings and NULL are parenthesized.
 		if l, ok := x.X.(*ast.Literal); ok && l.Kind != ast.StringLiteral && l.Kind != ast.NullLiteral {
 			f.add("(")
-			f.expr(l)
+			f.writeExpr(l)
 			f.add(")")
 		} else {
-			f.operand(x.X)
+			f.writeOperand(x.X)
 		}
 		f.add("::")
 		f.typeName(x.Type)
@@ -267,31 +267,31 @@ func (f *formatter) caseExpr(x *ast.Case) {
 	f.add("CASE")
 	if x.Arg != nil {
 		f.add(" ")
-		f.expr(x.Arg)
+		f.writeExpr(x.Arg)
 	}
 	for _, w := range x.Whens {
 		f.add(" WHEN ")
-		f.expr(w.Cond)
+		f.writeExpr(w.Cond)
 		f.add(" THEN ")
-		f.expr(w.Then)
+		f.writeExpr(w.Then)
 	}
 	if x.Else != nil {
 		f.add(" ELSE ")
-		f.expr(x.Else)
+		f.writeExpr(x.Else)
 	}
 	f.add(" END")
 }
 
-func (f *formatter) subscript(i ast.SubscriptIndex) {
+func (f *formatter) writeSubscript(i ast.SubscriptIndex) {
 	f.add("[")
 	if i.Slice {
 		if i.Lower != nil {
-			f.expr(i.Lower)
+			f.writeExpr(i.Lower)
 		}
 		f.add(":")
 	}
 	if i.Upper != nil {
-		f.expr(i.Upper)
+		f.writeExpr(i.Upper)
 	}
 	f.add("]")
 }
@@ -304,78 +304,78 @@ func (f *formatter) sqlValue(x *ast.SQLValue) {
 	}
 }
 
-func (f *formatter) document(x *ast.Document) {
+func (f *formatter) writeDocument(x *ast.Document) {
 	f.add("{")
 	for i, field := range x.Fields {
 		if i > 0 {
 			f.add(", ")
 		}
 		f.add(sql.QuoteString(field.Name), ": ")
-		f.expr(field.Value)
+		f.writeExpr(field.Value)
 	}
 	f.add("}")
 }
 
-// call writes a function call in its original syntax.
-func (f *formatter) call(x *ast.Func) {
+// writeCall writes a function call in its original syntax.
+func (f *formatter) writeCall(x *ast.Func) {
 	a := x.Args
 	switch {
 	case x.Syntax == ast.AtTimeZoneCall && len(a) == 2:
-		f.operand(a[1])
+		f.writeOperand(a[1])
 		f.add(" AT TIME ZONE ")
-		f.operand(a[0])
+		f.writeOperand(a[0])
 		return
 	case x.Syntax == ast.OverlapsCall && len(a) == 4:
 		f.add("(")
-		f.exprs(a[:2])
+		f.writeExprs(a[:2])
 		f.add(") OVERLAPS (")
-		f.exprs(a[2:])
+		f.writeExprs(a[2:])
 		f.add(")")
 		return
 	case x.Syntax == ast.ExtractCall && len(a) == 2:
 		f.add("EXTRACT(")
-		f.expr(a[0])
+		f.writeExpr(a[0])
 		f.add(" FROM ")
-		f.expr(a[1])
+		f.writeExpr(a[1])
 	case x.Syntax == ast.PositionCall && len(a) == 2:
 		f.add("POSITION(")
-		f.operand(a[1])
+		f.writeOperand(a[1])
 		f.add(" IN ")
-		f.operand(a[0])
+		f.writeOperand(a[0])
 	case x.Syntax == ast.SubstringCall && len(a) > 1:
 		f.add("SUBSTRING(")
-		f.words(a, " FROM ", " FOR ")
+		f.writeKeywordArgs(a, " FROM ", " FOR ")
 	case x.Syntax == ast.SimilarCall && len(a) == 3:
 		f.add("SUBSTRING(")
-		f.operand(a[0])
+		f.writeOperand(a[0])
 		f.add(" SIMILAR ")
-		f.operand(a[1])
+		f.writeOperand(a[1])
 		f.add(" ESCAPE ")
-		f.operand(a[2])
+		f.writeOperand(a[2])
 	case x.Syntax == ast.OverlayCall && len(a) > 2:
 		f.add("OVERLAY(")
-		f.words(a, " PLACING ", " FROM ", " FOR ")
+		f.writeKeywordArgs(a, " PLACING ", " FROM ", " FOR ")
 	case x.Syntax == ast.TrimCall && len(a) > 0:
 		f.add(map[string]string{"ltrim": "TRIM(LEADING", "rtrim": "TRIM(TRAILING", "btrim": "TRIM(BOTH"}[x.Name])
 		if len(a) > 1 {
 			f.add(" ")
-			f.operand(a[1])
+			f.writeOperand(a[1])
 		}
 		f.add(" FROM ")
-		f.expr(a[0])
+		f.writeExpr(a[0])
 	case x.Syntax == ast.NormalizeCall && len(a) > 1:
 		f.add("NORMALIZE(")
-		f.expr(a[0])
+		f.writeExpr(a[0])
 		f.add(", ", strings.ToUpper(a[1].(*ast.Literal).Text))
 	case x.Syntax == ast.NormalizeCall:
 		f.add("NORMALIZE(")
-		f.exprs(a)
+		f.writeExprs(a)
 	case x.Syntax == ast.CollationCall:
 		f.add("COLLATION FOR (")
-		f.exprs(a)
+		f.writeExprs(a)
 	case x.Syntax == ast.TreatCall:
 		f.add("TREAT(")
-		f.exprs(a)
+		f.writeExprs(a)
 		f.add(" AS ", sql.QuoteName(x.Name))
 	default:
 		f.plainCall(x)
@@ -384,13 +384,13 @@ func (f *formatter) call(x *ast.Func) {
 	f.add(")")
 }
 
-// words writes arguments separated by the given keywords.
-func (f *formatter) words(args []ast.Expr, between ...string) {
+// writeKeywordArgs writes arguments separated by the given keywords.
+func (f *formatter) writeKeywordArgs(args []ast.Expr, between ...string) {
 	for i, x := range args {
 		if i > 0 {
 			f.add(between[i-1])
 		}
-		f.operand(x)
+		f.writeOperand(x)
 	}
 }
 
@@ -412,7 +412,7 @@ func (f *formatter) plainCall(x *ast.Func) {
 		if x.Variadic && i == len(x.Args)-1 {
 			f.add("VARIADIC ")
 		}
-		f.expr(a)
+		f.writeExpr(a)
 	}
 	if len(x.OrderBy) > 0 && !x.WithinGroup {
 		f.orderBy(x.OrderBy)
@@ -425,7 +425,7 @@ func (f *formatter) plainCall(x *ast.Func) {
 	}
 	if x.Filter != nil {
 		f.add(" FILTER (WHERE ")
-		f.expr(x.Filter)
+		f.writeExpr(x.Filter)
 		f.add(")")
 	}
 	if x.Over != nil {
@@ -433,7 +433,7 @@ func (f *formatter) plainCall(x *ast.Func) {
 		if x.Over.Bare {
 			f.add(sql.QuoteName(x.Over.Ref))
 		} else {
-			f.window(x.Over)
+			f.writeWindow(x.Over)
 		}
 	}
 }

@@ -14,7 +14,7 @@ import (
 // parenthesized, as in PostgreSQL's output of stored expressions.
 func Expr(x ast.Expr) string {
 	var f formatter
-	f.expr(x)
+	f.writeExpr(x)
 	return f.String()
 }
 
@@ -48,7 +48,7 @@ func (f *formatter) nameList(names []string) {
 	}
 }
 
-func (f *formatter) name(n ast.Name) {
+func (f *formatter) writeName(n ast.Name) {
 	if n.Catalog != "" {
 		f.add(sql.QuoteName(n.Catalog), ".")
 	}
@@ -58,41 +58,41 @@ func (f *formatter) name(n ast.Name) {
 	f.add(sql.QuoteName(n.Name))
 }
 
-// exprs writes a comma-separated list of expressions.
-func (f *formatter) exprs(list []ast.Expr) {
+// writeExprs writes a comma-separated list of expressions.
+func (f *formatter) writeExprs(list []ast.Expr) {
 	for i, x := range list {
 		if i > 0 {
 			f.add(", ")
 		}
-		f.expr(x)
+		f.writeExpr(x)
 	}
 }
 
-// operand writes x, in parentheses unless it is a primary expression.
-func (f *formatter) operand(x ast.Expr) {
+// writeOperand writes x, in parentheses unless it is a primary expression.
+func (f *formatter) writeOperand(x ast.Expr) {
 	switch x := x.(type) {
 	case *ast.ColumnRef, *ast.Param, *ast.Subquery, *ast.ArrayCtor, *ast.Case, *ast.Coalesce, *ast.MinMax, *ast.NullIf, *ast.Grouping, *ast.SQLValue,
 		*ast.Field, *ast.RowCtor, *ast.Default, *ast.Document, *ast.DocArray, *ast.Subscript, *ast.XML:
-		f.expr(x)
+		f.writeExpr(x)
 		return
 	case *ast.Literal:
 		if (x.Kind != ast.IntLiteral && x.Kind != ast.NumericLiteral) || !strings.HasPrefix(x.Text, "-") {
-			f.expr(x)
+			f.writeExpr(x)
 			return
 		}
 	case *ast.Func:
 		if x.Syntax != ast.AtTimeZoneCall && x.Syntax != ast.OverlapsCall {
-			f.expr(x)
+			f.writeExpr(x)
 			return
 		}
 	case *ast.Cast:
 		if x.Style != ast.CastPrefix {
-			f.expr(x)
+			f.writeExpr(x)
 			return
 		}
 	}
 	f.add("(")
-	f.expr(x)
+	f.writeExpr(x)
 	f.add(")")
 }
 
@@ -100,12 +100,12 @@ func (f *formatter) operand(x ast.Expr) {
 func (f *formatter) subscriptOperand(x ast.Expr) {
 	switch x.(type) {
 	case *ast.ColumnRef, *ast.Param:
-		f.expr(x)
+		f.writeExpr(x)
 	case *ast.Field, *ast.Subscript:
-		f.expr(x)
+		f.writeExpr(x)
 	default:
 		f.add("(")
-		f.expr(x)
+		f.writeExpr(x)
 		f.add(")")
 	}
 }
@@ -117,7 +117,7 @@ func operatorName(o ast.OpName) string {
 	return o.Op
 }
 
-func not(n bool) string {
+func notKeyword(n bool) string {
 	if n {
 		return " NOT"
 	}
@@ -127,7 +127,7 @@ func not(n bool) string {
 // typeName writes a type name. Types that have their own syntax are written with their SQL standard
 // names.
 func (f *formatter) typeName(t *ast.TypeName) {
-	if t = swapped(f, t); t.SetOf {
+	if t = applySwap(f, t); t.SetOf {
 		f.add("SETOF ")
 	}
 	mods := t.Mods
@@ -161,7 +161,7 @@ func (f *formatter) typeName(t *ast.TypeName) {
 	}
 	if len(mods) > 0 {
 		f.add("(")
-		f.exprs(mods)
+		f.writeExprs(mods)
 		f.add(")")
 	}
 	f.add(suffix, strings.Repeat("[]", t.ArrayDims))
@@ -174,8 +174,8 @@ var sqlNames = map[string]string{
 	"varbit": "bit varying",
 }
 
-// literal writes a constant.
-func (f *formatter) literal(x *ast.Literal) {
+// writeLiteral writes a constant.
+func (f *formatter) writeLiteral(x *ast.Literal) {
 	switch x.Kind {
 	case ast.NullLiteral:
 		f.add("NULL")

@@ -68,7 +68,7 @@ func TestFormatRoundTrip(t *testing.T) {
 		case *ast.AlterSequence:
 			f.alterSequence(s)
 		default:
-			f.statement(s)
+			f.writeStatement(s)
 		}
 		again, err := sql.Parse(f.String())
 		if err != nil || len(again) != 1 {
@@ -138,7 +138,7 @@ func FuzzFormat(f *testing.F) {
 			var w formatter
 			switch s.Stmt.(type) {
 			case *ast.Select, *ast.Insert, *ast.Update, *ast.Delete:
-				w.statement(s.Stmt)
+				w.writeStatement(s.Stmt)
 				if _, err := sql.Parse(w.String()); err != nil && !strings.Contains(strings.ToLower(text), "xml") &&
 					!errors.Is(err, dberr.StatementTooComplex) {
 					t.Fatalf("%v\nof   %s\nfrom %s", err, w.String(), text)

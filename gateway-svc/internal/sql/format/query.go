@@ -8,26 +8,26 @@ import (
 	"nodedb.internal/services/sql/expr"
 )
 
-// query writes a query.
-func (f *formatter) query(q *ast.Select) {
+// writeQuery writes a query.
+func (f *formatter) writeQuery(q *ast.Select) {
 	f.depth++
-	f.clauses(q)
+	f.writeClauses(q)
 	f.depth--
 }
 
-func (f *formatter) clauses(q *ast.Select) {
-	if q = swapped(f, q); q.With != nil {
-		f.with(q.With)
+func (f *formatter) writeClauses(q *ast.Select) {
+	if q = applySwap(f, q); q.With != nil {
+		f.writeWith(q.With)
 	}
 	switch {
 	case q.Op != ast.NoSetOp:
-		f.branch(q.Left)
-		f.add(f.line(0), [...]string{"", "UNION", "INTERSECT", "EXCEPT"}[q.Op])
+		f.writeSetOperand(q.Left)
+		f.add(f.lineSeparator(0), [...]string{"", "UNION", "INTERSECT", "EXCEPT"}[q.Op])
 		if q.All {
 			f.add(" ALL")
 		}
-		f.add(f.line(1))
-		f.branch(q.Right)
+		f.add(f.lineSeparator(1))
+		f.writeSetOperand(q.Right)
 	case q.Values != nil:
 		f.add("VALUES ")
 		for i, row := range q.Values {
@@ -35,61 +35,61 @@ func (f *formatter) clauses(q *ast.Select) {
 				f.add(", ")
 			}
 			f.add("(")
-			f.exprs(row)
+			f.writeExprs(row)
 			f.add(")")
 		}
 	default:
-		f.core(q)
+		f.writeSelectCore(q)
 	}
 	if len(q.OrderBy) > 0 {
-		f.add(strings.TrimSuffix(f.line(2), " "))
+		f.add(strings.TrimSuffix(f.lineSeparator(2), " "))
 		f.orderBy(q.OrderBy)
 	}
 	if q.WithTies {
 		f.add(" FETCH FIRST (")
-		f.expr(q.Limit)
+		f.writeExpr(q.Limit)
 		f.add(") ROWS WITH TIES")
 	} else if q.Limit != nil {
-		f.add(f.line(1), "LIMIT ")
-		f.expr(q.Limit)
+		f.add(f.lineSeparator(1), "LIMIT ")
+		f.writeExpr(q.Limit)
 	}
 	if q.Offset != nil {
-		f.add(f.line(1), "OFFSET ")
-		f.expr(q.Offset)
+		f.add(f.lineSeparator(1), "OFFSET ")
+		f.writeExpr(q.Offset)
 	}
 	for _, l := range q.Locking {
 		f.add(" FOR ", [...]string{"", "KEY SHARE", "SHARE", "NO KEY UPDATE", "UPDATE"}[l.Strength])
 		for i, n := range l.Of {
 			f.add([...]string{" OF ", ", "}[min(i, 1)])
-			f.name(n)
+			f.writeName(n)
 		}
 		f.add([...]string{"", " NOWAIT", " SKIP LOCKED"}[l.Wait])
 	}
 }
 
-// branch writes one input of a set operation, in parentheses if necessary.
-func (f *formatter) branch(q *ast.Select) {
+// writeSetOperand writes one input of a set operation, in parentheses if necessary.
+func (f *formatter) writeSetOperand(q *ast.Select) {
 	if q.Op != ast.NoSetOp || q.With != nil || q.OrderBy != nil || q.Limit != nil || q.Offset != nil || q.Locking != nil {
 		f.add("(")
-		f.query(q)
+		f.writeQuery(q)
 		f.add(")")
 		return
 	}
-	f.clauses(q)
+	f.writeClauses(q)
 }
 
-// core writes SELECT up to its WINDOW clause.
-func (f *formatter) core(q *ast.Select) {
+// writeSelectCore writes SELECT up to its WINDOW clause.
+func (f *formatter) writeSelectCore(q *ast.Select) {
 	f.add("SELECT")
 	if q.Distinct {
 		f.add(" DISTINCT")
 		if q.DistinctOn != nil {
 			f.add(" ON (")
-			f.exprs(q.DistinctOn)
+			f.writeExprs(q.DistinctOn)
 			f.add(")")
 		}
 	}
-	f.targets(q.Targets)
+	f.writeTargets(q.Targets)
 	if q.Into != nil {
 		f.add(" INTO ")
 		if q.Into.Temporary {
@@ -98,49 +98,49 @@ func (f *formatter) core(q *ast.Select) {
 			f.add("UNLOGGED ")
 		}
 		f.add("TABLE ")
-		f.name(q.Into.Name)
+		f.writeName(q.Into.Name)
 	}
 	for i, t := range q.From {
-		f.add([...]string{f.line(3) + "FROM ", "," + f.line(4)}[min(i, 1)])
-		f.table(t)
+		f.add([...]string{f.lineSeparator(3) + "FROM ", "," + f.lineSeparator(4)}[min(i, 1)])
+		f.writeTable(t)
 	}
 	if q.AsOf != nil {
 		f.add(" AS OF SYSTEM TIME ")
-		f.expr(q.AsOf)
+		f.writeExpr(q.AsOf)
 	}
 	if q.Where != nil {
-		f.add(f.line(2), "WHERE ")
-		f.expr(q.Where)
+		f.add(f.lineSeparator(2), "WHERE ")
+		f.writeExpr(q.Where)
 	}
 	if q.GroupBy != nil {
-		f.add(f.line(2), "GROUP BY ")
+		f.add(f.lineSeparator(2), "GROUP BY ")
 		if q.GroupDistinct {
 			f.add("DISTINCT ")
 		}
-		f.groups(q.GroupBy)
+		f.writeGroupItems(q.GroupBy)
 	}
 	if q.Having != nil {
-		f.add(f.line(1), "HAVING ")
-		f.expr(q.Having)
+		f.add(f.lineSeparator(1), "HAVING ")
+		f.writeExpr(q.Having)
 	}
 	for i := range q.Windows {
 		f.add([...]string{" WINDOW ", ", "}[min(i, 1)])
 		f.add(sql.QuoteName(q.Windows[i].Name), " AS ")
-		f.window(&q.Windows[i])
+		f.writeWindow(&q.Windows[i])
 	}
 }
 
-func (f *formatter) targets(list []ast.Target) {
+func (f *formatter) writeTargets(list []ast.Target) {
 	for i, t := range list {
-		f.add([...]string{" ", "," + f.line(4)}[min(i, 1)])
-		f.expr(t.X)
+		f.add([...]string{" ", "," + f.lineSeparator(4)}[min(i, 1)])
+		f.writeExpr(t.X)
 		if t.Name != "" {
 			f.add(" AS ", sql.QuoteName(t.Name))
 		}
 	}
 }
 
-func (f *formatter) groups(list []ast.GroupItem) {
+func (f *formatter) writeGroupItems(list []ast.GroupItem) {
 	for i, g := range list {
 		if i > 0 {
 			f.add(", ")
@@ -150,14 +150,14 @@ func (f *formatter) groups(list []ast.GroupItem) {
 			f.add("()")
 		case ast.GroupRollup, ast.GroupCube:
 			f.add(map[ast.GroupKind]string{ast.GroupRollup: "ROLLUP(", ast.GroupCube: "CUBE("}[g.Kind])
-			f.exprs(g.Exprs)
+			f.writeExprs(g.Exprs)
 			f.add(")")
 		case ast.GroupSets:
 			f.add("GROUPING SETS (")
-			f.groups(g.Sets)
+			f.writeGroupItems(g.Sets)
 			f.add(")")
 		default:
-			f.exprs(g.Exprs)
+			f.writeExprs(g.Exprs)
 		}
 	}
 }
@@ -165,7 +165,7 @@ func (f *formatter) groups(list []ast.GroupItem) {
 func (f *formatter) orderBy(list []ast.SortItem) {
 	for i, s := range list {
 		f.add([...]string{" ORDER BY ", ", "}[min(i, 1)])
-		f.expr(s.X)
+		f.writeExpr(s.X)
 		switch {
 		case s.Using != nil:
 			f.add(" USING ", operatorName(*s.Using))
@@ -176,7 +176,7 @@ func (f *formatter) orderBy(list []ast.SortItem) {
 	}
 }
 
-func (f *formatter) with(w *ast.With) {
+func (f *formatter) writeWith(w *ast.With) {
 	f.add("WITH ")
 	if w.Recursive {
 		f.add("RECURSIVE ")
@@ -192,7 +192,7 @@ func (f *formatter) with(w *ast.With) {
 			f.add(")")
 		}
 		f.add(" AS ", [...]string{"", "MATERIALIZED ", "NOT MATERIALIZED "}[c.Materialize], "(")
-		f.statement(c.Stmt)
+		f.writeStatement(c.Stmt)
 		f.add(")")
 		if s := c.Search; s != nil {
 			f.add(map[bool]string{true: " SEARCH BREADTH FIRST BY ", false: " SEARCH DEPTH FIRST BY "}[s.Breadth])
@@ -205,9 +205,9 @@ func (f *formatter) with(w *ast.With) {
 			f.add(" SET ", sql.QuoteName(y.Mark))
 			if y.Value != nil {
 				f.add(" TO ")
-				f.operand(y.Value)
+				f.writeOperand(y.Value)
 				f.add(" DEFAULT ")
-				f.operand(y.Default)
+				f.writeOperand(y.Default)
 			}
 			f.add(" USING ", sql.QuoteName(y.Path))
 		}
@@ -215,7 +215,7 @@ func (f *formatter) with(w *ast.With) {
 	f.add(" ")
 }
 
-func (f *formatter) alias(a ast.Alias) {
+func (f *formatter) writeAlias(a ast.Alias) {
 	if a.Name == "" {
 		return
 	}
@@ -227,24 +227,24 @@ func (f *formatter) alias(a ast.Alias) {
 	}
 }
 
-// table writes an item of FROM.
-func (f *formatter) table(t ast.TableExpr) {
-	switch t := swapped(f, t).(type) {
+// writeTable writes an item of FROM.
+func (f *formatter) writeTable(t ast.TableExpr) {
+	switch t := applySwap(f, t).(type) {
 	case *ast.Table:
 		if t.Only {
 			f.add("ONLY ")
 		}
-		f.name(t.Name)
-		f.alias(t.Alias)
+		f.writeName(t.Name)
+		f.writeAlias(t.Alias)
 		if s := t.Sample; s != nil {
 			f.add(" TABLESAMPLE ")
-			f.name(s.Method)
+			f.writeName(s.Method)
 			f.add("(")
-			f.exprs(s.Args)
+			f.writeExprs(s.Args)
 			f.add(")")
 			if s.Repeatable != nil {
 				f.add(" REPEATABLE (")
-				f.expr(s.Repeatable)
+				f.writeExpr(s.Repeatable)
 				f.add(")")
 			}
 		}
@@ -253,19 +253,19 @@ func (f *formatter) table(t ast.TableExpr) {
 			f.add("LATERAL ")
 		}
 		f.add("(")
-		f.query(t.Query)
+		f.writeQuery(t.Query)
 		f.add(")")
-		f.alias(t.Alias)
+		f.writeAlias(t.Alias)
 	case *ast.FuncTable:
-		f.function(t)
+		f.writeFuncTable(t)
 	case *ast.Join:
-		f.join(t)
+		f.writeJoin(t)
 	case *ast.UnsupportedTable:
 		f.add(t.Name)
 	}
 }
 
-func (f *formatter) function(t *ast.FuncTable) {
+func (f *formatter) writeFuncTable(t *ast.FuncTable) {
 	if t.Lateral {
 		f.add("LATERAL ")
 	}
@@ -276,10 +276,10 @@ func (f *formatter) function(t *ast.FuncTable) {
 		if i > 0 {
 			f.add(", ")
 		}
-		f.expr(item.Func)
+		f.writeExpr(item.Func)
 		if item.Defs != nil {
 			f.add(" AS (")
-			f.defs(item.Defs)
+			f.writeColumnDefs(item.Defs)
 			f.add(")")
 		}
 	}
@@ -289,18 +289,18 @@ func (f *formatter) function(t *ast.FuncTable) {
 	if t.Ordinality {
 		f.add(" WITH ORDINALITY")
 	}
-	f.alias(t.Alias)
+	f.writeAlias(t.Alias)
 	if t.Defs != nil {
 		if t.Alias.Name == "" {
 			f.add(" AS ")
 		}
 		f.add("(")
-		f.defs(t.Defs)
+		f.writeColumnDefs(t.Defs)
 		f.add(")")
 	}
 }
 
-func (f *formatter) defs(list []ast.ColumnDef) {
+func (f *formatter) writeColumnDefs(list []ast.ColumnDef) {
 	for i, d := range list {
 		if i > 0 {
 			f.add(", ")
@@ -309,26 +309,26 @@ func (f *formatter) defs(list []ast.ColumnDef) {
 		f.typeName(d.Type)
 		if d.Collation != nil {
 			f.add(" COLLATE ")
-			f.name(*d.Collation)
+			f.writeName(*d.Collation)
 		}
 	}
 }
 
-func (f *formatter) join(j *ast.Join) {
+func (f *formatter) writeJoin(j *ast.Join) {
 	side := func(t ast.TableExpr) {
 		if inner, ok := t.(*ast.Join); ok && inner.Alias.Name == "" {
 			f.add("(")
-			f.table(t)
+			f.writeTable(t)
 			f.add(")")
 			return
 		}
-		f.table(t)
+		f.writeTable(t)
 	}
 	if j.Alias.Name != "" {
 		f.add("(")
 	}
-	f.table(j.Left)
-	if f.add(f.line(5)); j.Natural {
+	f.writeTable(j.Left)
+	if f.add(f.lineSeparator(5)); j.Natural {
 		f.add("NATURAL ")
 	}
 	f.add([...]string{"CROSS ", "", "LEFT ", "RIGHT ", "FULL "}[j.Kind], "JOIN ")
@@ -338,26 +338,26 @@ func (f *formatter) join(j *ast.Join) {
 		f.add(" USING (")
 		f.nameList(j.Using)
 		f.add(")")
-		f.alias(j.UsingAlias)
+		f.writeAlias(j.UsingAlias)
 	case j.On != nil:
 		f.add(" ON ")
-		f.expr(j.On)
+		f.writeExpr(j.On)
 	}
 	if j.Alias.Name != "" {
 		f.add(")")
-		f.alias(j.Alias)
+		f.writeAlias(j.Alias)
 	}
 }
 
-// window writes a window specification in parentheses.
-func (f *formatter) window(w *ast.Window) {
+// writeWindow writes a window specification in parentheses.
+func (f *formatter) writeWindow(w *ast.Window) {
 	f.add("(")
 	if w.Ref != "" {
 		f.add(sql.QuoteName(w.Ref))
 	}
 	if w.PartitionBy != nil {
 		f.add(" PARTITION BY ")
-		f.exprs(w.PartitionBy)
+		f.writeExprs(w.PartitionBy)
 	}
 	f.orderBy(w.OrderBy)
 	if r := w.Frame; r != nil {
@@ -365,17 +365,17 @@ func (f *formatter) window(w *ast.Window) {
 		if r.Between {
 			f.add(" BETWEEN")
 		}
-		f.bound(r.Start)
+		f.writeFrameBound(r.Start)
 		if r.Between {
 			f.add(" AND")
-			f.bound(r.End)
+			f.writeFrameBound(r.End)
 		}
 		f.add([...]string{"", " EXCLUDE CURRENT ROW", " EXCLUDE GROUP", " EXCLUDE TIES"}[r.Exclude])
 	}
 	f.add(")")
 }
 
-func (f *formatter) bound(b ast.Bound) {
+func (f *formatter) writeFrameBound(b ast.Bound) {
 	f.add(" ")
 	switch b.Kind {
 	case expr.UnboundedPreceding, expr.UnboundedFollowing:
@@ -384,7 +384,7 @@ func (f *formatter) bound(b ast.Bound) {
 		f.add("CURRENT ROW")
 		return
 	default:
-		f.operand(b.Offset)
+		f.writeOperand(b.Offset)
 	}
 	if b.Kind == expr.UnboundedPreceding || b.Kind == expr.OffsetPreceding {
 		f.add(" PRECEDING")

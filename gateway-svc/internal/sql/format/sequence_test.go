@@ -13,7 +13,7 @@ func (f *formatter) createSequence(s *ast.CreateSequence) {
 	if s.IfNotExists {
 		f.add("IF NOT EXISTS ")
 	}
-	f.name(s.Name)
+	f.writeName(s.Name)
 	f.sequenceOptions(s.Options)
 }
 
@@ -22,7 +22,7 @@ func (f *formatter) alterSequence(s *ast.AlterSequence) {
 	if s.IfExists {
 		f.add("IF EXISTS ")
 	}
-	f.name(s.Name)
+	f.writeName(s.Name)
 	f.sequenceOptions(s.Options)
 }
 
@@ -40,10 +40,10 @@ func (f *formatter) sequenceOptions(list []ast.SequenceOption) {
 			f.typeName(o.Type)
 		case o.Value != nil:
 			f.add(" ")
-			f.expr(o.Value)
+			f.writeExpr(o.Value)
 		case o.Owned.Name != "":
 			f.add(" ")
-			f.name(o.Owned)
+			f.writeName(o.Owned)
 		}
 	}
 }

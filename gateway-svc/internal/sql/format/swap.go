@@ -10,20 +10,20 @@ type Swap func(node any) any
 // query gets one line for each column and clause.
 func Query(q *ast.Select, swap Swap) string {
 	f := formatter{swap: swap}
-	f.query(q)
+	f.writeQuery(q)
 	return f.String()
 }
 
-func swapped[T any](f *formatter, node T) T {
+func applySwap[T any](f *formatter, node T) T {
 	if f.swap == nil || any(node) == nil {
 		return node
 	}
 	return f.swap(node).(T)
 }
 
-// line returns the separator before a part that may begin a new line: a line break with the given
+// lineSeparator returns the separator before a part that may begin a new line: a line break with the given
 // indentation, or a space.
-func (f *formatter) line(indent int) string {
+func (f *formatter) lineSeparator(indent int) string {
 	if f.swap == nil || f.depth > 1 {
 		return " "
 	}
