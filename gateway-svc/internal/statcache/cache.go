@@ -76,7 +76,7 @@ type Basis struct {
 	analyses int
 }
 
-func (t *table) rows() float64 {
+func (t *table) rowCount() float64 {
 	if t.statistics == nil {
 		return 0
 	}
@@ -125,19 +125,19 @@ func (c *Cache) Holds(ctx context.Context, basis []Basis, deadline time.Time) bo
 func (c *Cache) lookUp(ctx context.Context, id catalog.ID, now, deadline time.Time, plans bool) (*stats.Table, Basis) {
 	c.mu.Lock()
 	defer c.mu.Unlock()
-	t := c.table(id)
+	t := c.tableState(id)
 	switch {
-	case t.written > t.rows()/2+t.slack && (t.round == nil || t.round.effort == plan.SampleIfStale):
-		c.begin(id, t, plan.QuickSample)
+	case t.written > t.rowCount()/2+t.slack && (t.round == nil || t.round.effort == plan.SampleIfStale):
+		c.startRound(id, t, plan.QuickSample)
 	case t.round == nil && !now.Before(t.due):
-		c.begin(id, t, plan.SampleIfStale)
+		c.startRound(id, t, plan.SampleIfStale)
 	}
 	if r := t.round; r != nil && (r.effort == plan.QuickSample || !t.late && (plans || t.statistics == nil)) {
 		c.mu.Unlock()
-		r.await(ctx, deadline)
+		r.awaitStatistics(ctx, deadline)
 		c.mu.Lock()
 	}
-	return t.statistics, Basis{id, t.rows(), t.analyses}
+	return t.statistics, Basis{id, t.rowCount(), t.analyses}
 }
 
 // Wrote records that up to the given number of rows were written to a table and committed.
@@ -157,7 +157,7 @@ func (c *Cache) Rows(id catalog.ID) float64 {
 	}
 	c.mu.Lock()
 	defer c.mu.Unlock()
-	if t := c.tables[id]; t != nil && t.statistics != nil && (t.analyses > 0 || t.rows() > 50) {
+	if t := c.tables[id]; t != nil && t.statistics != nil && (t.analyses > 0 || t.rowCount() > 50) {
 		return math.Round(t.statistics.Rows)
 	}
 	return -1
@@ -169,24 +169,24 @@ func (c *Cache) Analyze(ctx context.Context, id catalog.ID) (missing int) {
 	ctx, cancel := context.WithTimeout(ctx, analyzeTimeout)
 	defer cancel()
 	c.mu.Lock()
-	t := c.table(id)
+	t := c.tableState(id)
 	r := t.newRound(id, plan.Analyze, nil)
 	c.mu.Unlock()
-	return c.run(ctx, t, r)
+	return c.runRound(ctx, t, r)
 }
 
-// table returns the state of a table, creating it if necessary. The caller holds c.mu.
-func (c *Cache) table(id catalog.ID) *table {
+// tableState returns the state of a table, creating it if necessary. The caller holds c.mu.
+func (c *Cache) tableState(id catalog.ID) *table {
 	if c.tables[id] == nil {
 		c.tables[id] = &table{slack: minSlack}
-		c.trim(id)
+		c.evictTables(id)
 	}
 	return c.tables[id]
 }
 
-// trim evicts dropped tables, and arbitrary others while the cache exceeds its limits. It never
+// evictTables evicts dropped tables, and arbitrary others while the cache exceeds its limits. It never
 // evicts keep. The caller holds c.mu.
-func (c *Cache) trim(keep catalog.ID) {
+func (c *Cache) evictTables(keep catalog.ID) {
 	snap := c.shards.Snapshot()
 	for id, t := range c.tables {
 		if id != keep && (snap.Collection(id) == nil || len(c.tables) > maxTables || c.bytes > maxBytes) {

@@ -51,7 +51,7 @@ type response struct {
 func (t *table) newRound(id catalog.ID, e plan.Effort, cancel func()) *round {
 	t.endRound()
 	t.written = 0
-	t.round = &round{id: id, effort: e, began: time.Now(), rows: t.rows(), had: t.answers, cancel: cancel, ready: make(chan struct{})}
+	t.round = &round{id: id, effort: e, began: time.Now(), rows: t.rowCount(), had: t.answers, cancel: cancel, ready: make(chan struct{})}
 	return t.round
 }
 
@@ -62,18 +62,18 @@ func (t *table) endRound() {
 	t.round = nil
 }
 
-// begin starts a round of statistics collection in the background. The caller holds c.mu.
-func (c *Cache) begin(id catalog.ID, t *table, e plan.Effort) {
+// startRound starts a round of statistics collection in the background. The caller holds c.mu.
+func (c *Cache) startRound(id catalog.ID, t *table, e plan.Effort) {
 	if c.ctx.Err() != nil {
 		return
 	}
 	ctx, cancel := context.WithTimeout(c.ctx, roundTimeout)
 	r := t.newRound(id, e, cancel)
-	c.rounds.Go(func() { c.run(ctx, t, r) })
+	c.rounds.Go(func() { c.runRound(ctx, t, r) })
 }
 
-// await waits for the round's statistics, unless the round is already older than WaitTimeout.
-func (r *round) await(ctx context.Context, deadline time.Time) {
+// awaitStatistics waits for the round's statistics, unless the round is already older than WaitTimeout.
+func (r *round) awaitStatistics(ctx context.Context, deadline time.Time) {
 	if left := min(time.Until(deadline), WaitTimeout-time.Since(r.began)); left > 0 {
 		select {
 		case <-r.ready:
@@ -83,21 +83,21 @@ func (r *round) await(ctx context.Context, deadline time.Time) {
 	}
 }
 
-// run executes a round and returns the number of shards that did not respond. If some shards are
+// runRound executes a round and returns the number of shards that did not respond. If some shards are
 // slow, it publishes the responses of the others in the meantime.
 //
 // After a panic the table keeps its previous statistics, and every shard counts as missing.
-func (c *Cache) run(ctx context.Context, t *table, r *round) (missing int) {
+func (c *Cache) runRound(ctx context.Context, t *table, r *round) (missing int) {
 	ready := sync.OnceFunc(func() { close(r.ready) })
 	defer ready()
 	err := panics.Catch(func() error {
-		missing = c.collect(ctx, t, r, ready)
+		missing = c.collectFromShards(ctx, t, r, ready)
 		return nil
 	})
 	if err != nil {
 		panics.Log(c.log, statisticsWork, err, "table", r.id)
 		missing = len(c.shards.Snapshot().Shards())
-		c.finish(t, r, missing, true)
+		c.finishRound(t, r, missing, true)
 	}
 	return missing
 }
@@ -105,9 +105,9 @@ func (c *Cache) run(ctx context.Context, t *table, r *round) (missing int) {
 // statisticsWork names this package's work in the log entries and findings about panics.
 const statisticsWork = "statistics collection"
 
-// collect requests the statistics of every shard and merges them. It calls ready when it has published
+// collectFromShards requests the statistics of every shard and merges them. It calls ready when it has published
 // partial statistics.
-func (c *Cache) collect(ctx context.Context, t *table, r *round, ready func()) (missing int) {
+func (c *Cache) collectFromShards(ctx context.Context, t *table, r *round, ready func()) (missing int) {
 	snap := c.shards.Snapshot()
 	shards, coll := snap.Shards(), snap.Collection(r.id)
 	if coll == nil || coll.Engine.Lacks(catalog.Statistics) {
@@ -126,7 +126,7 @@ func (c *Cache) collect(ctx context.Context, t *table, r *round, ready func()) (
 	soon, overdue, served := time.After(WaitTimeout/2), false, r.effort == plan.Analyze
 	for len(got)+missing < len(shards) {
 		if overdue && !served && len(got) > 0 {
-			c.publish(t, r, shards, got)
+			c.publishStatistics(t, r, shards, got)
 			ready()
 			served = true
 		}
@@ -141,13 +141,13 @@ func (c *Cache) collect(ctx context.Context, t *table, r *round, ready func()) (
 			}
 		}
 	}
-	c.publish(t, r, shards, got)
-	c.finish(t, r, len(shards), missing > 0 || overdue && r.effort == plan.SampleIfStale && r.had != nil)
+	c.publishStatistics(t, r, shards, got)
+	c.finishRound(t, r, len(shards), missing > 0 || overdue && r.effort == plan.SampleIfStale && r.had != nil)
 	return missing
 }
 
-// finish ends a round and schedules the table's next refresh.
-func (c *Cache) finish(t *table, r *round, shards int, late bool) {
+// finishRound ends a round and schedules the table's next refresh.
+func (c *Cache) finishRound(t *table, r *round, shards int, late bool) {
 	c.mu.Lock()
 	defer c.mu.Unlock()
 	if t.round != r {
@@ -155,16 +155,16 @@ func (c *Cache) finish(t *table, r *round, shards int, late bool) {
 	}
 	t.endRound()
 	t.late, t.due = late, time.Now().Add(max(minAge, time.Duration(shards)*agePerShard))
-	if math.Abs(t.rows()-r.rows) > r.rows/4+t.slack/2 {
+	if math.Abs(t.rowCount()-r.rows) > r.rows/4+t.slack/2 {
 		t.slack = minSlack
 	} else if r.effort == plan.QuickSample {
 		t.slack = min(2*t.slack, maxSlack)
 	}
 }
 
-// publish merges the responses so far into the table's statistics.
-func (c *Cache) publish(t *table, r *round, shards []catalog.Shard, got map[vshardRange]response) {
-	answers, analyzed := r.complete(shards, got)
+// publishStatistics merges the responses so far into the table's statistics.
+func (c *Cache) publishStatistics(t *table, r *round, shards []catalog.Shard, got map[vshardRange]response) {
+	answers, analyzed := r.fillMissingResponses(shards, got)
 	if len(got) == 0 || maps.Equal(answers, r.had) {
 		return
 	}
@@ -189,14 +189,14 @@ func (c *Cache) publish(t *table, r *round, shards []catalog.Shard, got map[vsha
 		t.analyses++
 	}
 	if c.bytes > maxBytes {
-		c.trim(r.id)
+		c.evictTables(r.id)
 	}
 }
 
-// complete fills in the previous responses of unresponsive shards, unless the other shards have
+// fillMissingResponses fills in the previous responses of unresponsive shards, unless the other shards have
 // changed so much that extrapolating from them is the better estimate. It also reports whether a
 // responding shard was analyzed in the meantime.
-func (r *round) complete(shards []catalog.Shard, got map[vshardRange]response) (all map[vshardRange]response, analyzed bool) {
+func (r *round) fillMissingResponses(shards []catalog.Shard, got map[vshardRange]response) (all map[vshardRange]response, analyzed bool) {
 	var before, now float64
 	for k, a := range got {
 		old, ok := r.had[k]
@@ -223,7 +223,7 @@ func (c *Cache) requestFromShard(ctx context.Context, r *round, coll *catalog.Co
 		a := r.had[k]
 		a.keys = k
 		err := panics.Catch(func() error {
-			_, err := c.shards.Try(ctx, d, &wire.ExecuteRequest{Op: op}, a.read)
+			_, err := c.shards.Try(ctx, d, &wire.ExecuteRequest{Op: op}, a.decodeRow)
 			return err
 		})
 		if err == nil {
@@ -239,8 +239,8 @@ func (c *Cache) requestFromShard(ctx context.Context, r *round, coll *catalog.Co
 	return response{}
 }
 
-// read decodes the result row of plan.Statistics.
-func (a *response) read(b *value.Batch) (err error) {
+// decodeRow decodes the result row of plan.Statistics.
+func (a *response) decodeRow(b *value.Batch) (err error) {
 	for i := range b.N {
 		row := b.Row(nil, i)
 		if len(row) != 3 {
