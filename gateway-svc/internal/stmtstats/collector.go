@@ -76,7 +76,7 @@ func (b *Collector) Count(user, text string, prepared bool, took time.Duration, 
 		p.lines[k] = l
 	}
 	ms := float64(took) / float64(time.Millisecond)
-	add(&l.StatementStats, &wire.StatementStats{Calls: 1, Rows: rows, Total: ms, Min: ms, Max: ms})
+	mergeStats(&l.StatementStats, &wire.StatementStats{Calls: 1, Rows: rows, Total: ms, Min: ms, Max: ms})
 	l.use++
 }
 
@@ -95,9 +95,9 @@ func (p *page) makeRoom() {
 	}
 }
 
-// add adds b to a. It combines the sums of squares as in Chan, Golub and LeVeque (1979), "Updating
+// mergeStats adds b to a. It combines the sums of squares as in Chan, Golub and LeVeque (1979), "Updating
 // formulae and a pairwise algorithm for computing sample variances".
-func add(a, b *wire.StatementStats) {
+func mergeStats(a, b *wire.StatementStats) {
 	if a.Calls == 0 {
 		a.Min = b.Min
 	} else {
@@ -140,7 +140,7 @@ func Merge(lists []wire.StatementStatsList) (all wire.StatementStatsList) {
 	for _, t := range slices.Concat(lists...) {
 		k := wire.StatsFilter{User: t.User, ID: t.ID}
 		if i, ok := at[k]; ok {
-			add(&all[i], &t)
+			mergeStats(&all[i], &t)
 		} else {
 			at[k] = len(all)
 			all = append(all, t)
