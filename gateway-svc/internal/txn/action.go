@@ -28,7 +28,7 @@ func (s *constraintWork) runAction(ctx context.Context, l removedKeys) (err erro
 	var next map[string][]value.Value
 	if l.rows != nil {
 		action, columns = l.Key.OnUpdate, nil
-		if l.keys, next, err = l.changed(); err != nil || len(l.keys) == 0 {
+		if l.keys, next, err = l.changedKeys(); err != nil || len(l.keys) == 0 {
 			return err
 		}
 	}
@@ -39,7 +39,7 @@ func (s *constraintWork) runAction(ctx context.Context, l removedKeys) (err erro
 	case catalog.RefRestrict:
 		return s.requireNoChildren(ctx, l.link, l.keys, l.StillReferenced)
 	case catalog.RefNoAction:
-		if k := l.Key; s.x.t.defers(k.ID, k.Deferrable, k.Deferred) {
+		if k := l.Key; s.x.t.isDeferred(k.ID, k.Deferrable, k.Deferred) {
 			return s.x.t.deferKeys(k.ID, l.keys, true)
 		}
 		s.unheld = append(s.unheld, l)
@@ -47,12 +47,12 @@ func (s *constraintWork) runAction(ctx context.Context, l removedKeys) (err erro
 	case catalog.RefSetDefault: // The default may be the key that was removed.
 		s.unheld = append(s.unheld, l)
 	case catalog.RefCascade:
-		if l.rows != nil && l.converts() { // The new key may be rounded or truncated to the old one.
+		if l.rows != nil && l.needsConversion() { // The new key may be rounded or truncated to the old one.
 			s.unheld = append(s.unheld, l)
 		}
 	}
 	s.acted = true
-	s.x.expect(tableOf(l.Child))
+	s.x.expectKeyChanges(tableOf(l.Child))
 	if action == catalog.RefCascade && l.rows == nil {
 		return s.forChildren(ctx, l.link, l.keys, childWork{src: plan.SourceOf(l.Child, columns), op: func(src plan.Source, a plan.Access) plan.Op {
 			src.Project = nil
@@ -69,29 +69,29 @@ func (s *constraintWork) runAction(ctx context.Context, l removedKeys) (err erro
 	if err != nil {
 		return err
 	}
-	return s.x.asOwner(l.Child, a.RequiredPrivileges, func() error { return s.update(ctx, l, a, next) })
+	return s.x.asOwner(l.Child, a.RequiredPrivileges, func() error { return s.updateChildren(ctx, l, a, next) })
 }
 
-// converts reports whether any referencing column has a different type from the column that it
+// needsConversion reports whether any referencing column has a different type from the column that it
 // references.
-func (l removedKeys) converts() bool {
-	return !slices.EqualFunc(l.Key.Columns, l.to(), func(from, to uint32) bool {
+func (l removedKeys) needsConversion() bool {
+	return !slices.EqualFunc(l.Key.Columns, l.parentColumns(), func(from, to uint32) bool {
 		return l.Child.KeyType(from) == l.parent.KeyType(to)
 	})
 }
 
-// changed returns the keys that were actually changed, and their new values indexed by the old key.
+// changedKeys returns the keys that were actually changed, and their new values indexed by the old key.
 // A row that got a new primary key may have kept its key in a unique index.
-func (l removedKeys) changed() (keys [][]byte, next map[string][]value.Value, err error) {
-	src := plan.SourceOf(l.parent, l.to())
+func (l removedKeys) changedKeys() (keys [][]byte, next map[string][]value.Value, err error) {
+	src := plan.SourceOf(l.parent, l.parentColumns())
 	next = make(map[string][]value.Value, len(l.keys))
 	for i, old := range l.keys {
 		row := make([]value.Value, len(src.Columns))
 		if err := value.DecodeTuple(l.rows[i], src.Columns, src.Types, row); err != nil {
 			return nil, nil, err
 		}
-		key := make([]value.Value, len(l.to()))
-		for n, id := range l.to() {
+		key := make([]value.Value, len(l.parentColumns()))
+		for n, id := range l.parentColumns() {
 			key[n] = row[slices.Index(src.Columns, id)]
 		}
 		if !bytes.Equal(old, l.parent.AppendKey(nil, key)) {
@@ -101,9 +101,9 @@ func (l removedKeys) changed() (keys [][]byte, next map[string][]value.Value, er
 	return keys, next, nil
 }
 
-// update performs a referential action that updates child rows. For ON UPDATE CASCADE, next maps
+// updateChildren performs a referential action that updates child rows. For ON UPDATE CASCADE, next maps
 // each old key to the new one.
-func (s *constraintWork) update(ctx context.Context, l removedKeys, a *physical.Action, next map[string][]value.Value) error {
+func (s *constraintWork) updateChildren(ctx context.Context, l removedKeys, a *physical.Action, next map[string][]value.Value) error {
 	x := s.x
 	if a.InPlace != nil && len(next) <= 1 {
 		var err error

@@ -43,7 +43,7 @@ func (s *constraintWork) forChildren(ctx context.Context, l link, keys [][]byte,
 	if src.Lock == plan.ForKeyShare {
 		mode = lock.RowShare
 	}
-	if err := s.x.use(ctx, l.Child.ID, mode); err != nil {
+	if err := s.x.lockRelatedTable(ctx, l.Child.ID, mode); err != nil {
 		return err
 	}
 	if err := s.x.s.Snapshot.Held(l.Child.ID, true); err != nil {
@@ -54,7 +54,7 @@ func (s *constraintWork) forChildren(ctx context.Context, l link, keys [][]byte,
 			return err
 		}
 	}
-	ix := l.index(s.ts)
+	ix := l.childIndex(s.ts)
 	for some := range slices.Chunk(keys, childKeys) {
 		vals, err := l.childValues(some)
 		if err != nil {
@@ -66,7 +66,7 @@ func (s *constraintWork) forChildren(ctx context.Context, l link, keys [][]byte,
 		if src.Filter, err = l.refersToAny(&src, vals); err != nil {
 			return err
 		}
-		access, err := l.access(ix, vals)
+		access, err := l.accessForKeys(ix, vals)
 		if err != nil {
 			return err
 		}
@@ -95,9 +95,9 @@ func (s *constraintWork) withRows(ctx context.Context, parts []router.Part, src 
 	if err != nil {
 		return nil, err
 	}
-	now, found := s.x.now(), make([]bool, len(looks))
-	err = cmp.Or(each(len(looks), func(i int) error {
-		return now.read(ctx, &looks[i], s.ts, nil, func(b *value.Batch) error {
+	now, found := s.x.withOwnWrites(), make([]bool, len(looks))
+	err = cmp.Or(runConcurrently(len(looks), func(i int) error {
+		return now.readPart(ctx, &looks[i], s.ts, nil, func(b *value.Batch) error {
 			found[i] = found[i] || b.N > 0
 			return nil
 		})
@@ -139,7 +139,7 @@ func readOf(src plan.Source, a plan.Access) plan.Op {
 // cannot represent.
 func (l link) childValues(keys [][]byte) (all [][]value.Value, err error) {
 	for _, key := range keys {
-		vals, err := l.values(key)
+		vals, err := l.decodeKey(key)
 		if err != nil {
 			return nil, err
 		}
@@ -150,9 +150,9 @@ func (l link) childValues(keys [][]byte) (all [][]value.Value, err error) {
 	return all, nil
 }
 
-// index returns an index of the child table that begins with the foreign key's columns, or nil if
+// childIndex returns an index of the child table that begins with the foreign key's columns, or nil if
 // there is none. The index may be the primary key.
-func (l link) index(ts uint64) *catalog.Index {
+func (l link) childIndex(ts uint64) *catalog.Index {
 	n := len(l.Key.Columns)
 	for i := range n {
 		if l.ignoresPadding(i) {
@@ -174,8 +174,8 @@ func (l link) index(ts uint64) *catalog.Index {
 	return nil
 }
 
-// access returns the index spans that contain the given keys. If ix is nil, it returns a full scan.
-func (l link) access(ix *catalog.Index, keys [][]value.Value) (a plan.Access, err error) {
+// accessForKeys returns the index spans that contain the given keys. If ix is nil, it returns a full scan.
+func (l link) accessForKeys(ix *catalog.Index, keys [][]value.Value) (a plan.Access, err error) {
 	if ix == nil {
 		return a, nil
 	}
@@ -201,7 +201,7 @@ func (l link) access(ix *catalog.Index, keys [][]value.Value) (a plan.Access, er
 // ignoresPadding reports whether column i of the foreign key is text that refers to character(n). Many
 // values of such a column, with any number of trailing spaces, refer to the same key.
 func (l link) ignoresPadding(i int) bool {
-	return l.parent.KeyType(l.to()[i]).Kind == value.Bpchar && l.Child.KeyType(l.Key.Columns[i]).Kind != value.Bpchar
+	return l.parent.KeyType(l.parentColumns()[i]).Kind == value.Bpchar && l.Child.KeyType(l.Key.Columns[i]).Kind != value.Bpchar
 }
 
 // refersToAny is the condition that a child row refers to one of some keys, which childValues returned.

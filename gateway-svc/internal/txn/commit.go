@@ -56,8 +56,8 @@ func (t *Txn) commit(ctx context.Context, parts []*participant) error {
 		// old shard would reach its successor, which would mistake its own statements for the lost
 		// ones.
 		if parts[i].owns(x.shard.First) {
-			t.release(parts)
-			return lost(dberr.New(dberr.ShardMoved, "a shard was split"))
+			t.releaseParticipants(parts)
+			return asSerializationFailure(dberr.New(dberr.ShardMoved, "a shard was split"))
 		}
 	}
 	if t.Drafted() {
@@ -79,14 +79,14 @@ func (t *Txn) commit(ctx context.Context, parts []*participant) error {
 	if dberr.CodeOf(err) == dberr.StatementCompletionUnknown && ctx.Err() != nil {
 		return ctx.Err()
 	}
-	return lost(unanswered(err)) // Nothing commits without a commit record.
+	return asSerializationFailure(convertLostResponse(err)) // Nothing commits without a commit record.
 }
 
 // prepare sends Prepare to the participants in parallel. It skips those that prepared together with
 // their statement.
 func (t *Txn) prepare(ctx context.Context, parts []*participant) error {
 	parts = slices.DeleteFunc(slices.Clone(parts), func(x *participant) bool { return len(x.prepareRecords) > 0 })
-	return cmp.Or(each(len(parts), func(i int) error {
+	return cmp.Or(runConcurrently(len(parts), func(i int) error {
 		x := parts[i]
 		p := router.Part{Shard: x.shard, VShard: x.vshards[0], Op: &plan.Prepare{Txn: t.id, Primary: t.primaryVShard, Statements: x.statements}}
 		reply, err := t.c.sendIdempotent(ctx, &p, wire.Idempotency{}, nil)
@@ -97,8 +97,8 @@ func (t *Txn) prepare(ctx context.Context, parts []*participant) error {
 	})...)
 }
 
-// each calls f concurrently for 0 to n-1 and returns the errors.
-func each(n int, f func(i int) error) []error {
+// runConcurrently calls f concurrently for 0 to n-1 and returns the errors.
+func runConcurrently(n int, f func(i int) error) []error {
 	errs := make([]error, n)
 	var wg panics.WaitGroup
 	for i := 1; i < n; i++ {
@@ -132,15 +132,15 @@ func (t *Txn) recordCommit(ctx context.Context, parts []*participant, op plan.Op
 		}
 		return nil
 	case len(parts) > 1 || len(parts[0].prepareRecords) > 0:
-		switch t.abort(parts, uncertain(err)) {
+		switch t.abort(parts, mayHaveExecuted(err)) {
 		case wire.Committed:
 			return nil
 		case wire.Aborted:
-			return lost(unanswered(err))
+			return asSerializationFailure(convertLostResponse(err))
 		}
-	case !uncertain(err):
-		t.release(parts)
-		return lost(err)
+	case !mayHaveExecuted(err):
+		t.releaseParticipants(parts)
+		return asSerializationFailure(err)
 	}
 	return errUnknown(err) // The commit record decides, whenever it is written. The shards resolve the rest.
 }
@@ -168,7 +168,7 @@ func (t *Txn) abort(parts []*participant, underWay bool) wire.Outcome {
 		reply = &wire.ExecuteReply{Outcome: wire.Aborted}
 	}
 	if t.publishOutcome(reply.CommitTS, parts); reply.Outcome == wire.Aborted {
-		t.release(parts) // for the participants that did not prepare
+		t.releaseParticipants(parts) // for the participants that did not prepare
 	}
 	return reply.Outcome
 }

@@ -169,12 +169,12 @@ func (c *Coordinator) Run(ctx context.Context) error {
 		case <-ctx.Done():
 			return nil
 		case <-tick.C:
-			c.renew(ctx)
+			c.renewTransactions(ctx)
 		}
 	}
 }
 
-func (c *Coordinator) renew(ctx context.Context) {
+func (c *Coordinator) renewTransactions(ctx context.Context) {
 	c.mu.Lock()
 	open := make([]*Txn, 0, len(c.open))
 	for _, t := range c.open {

@@ -42,8 +42,8 @@ type unclaimed struct {
 	plan.OwnedKey
 }
 
-// defers reports whether a constraint's check is currently deferred to the end of the transaction.
-func (t *Txn) defers(constraint catalog.ID, deferrable, initially bool) bool {
+// isDeferred reports whether a constraint's check is currently deferred to the end of the transaction.
+func (t *Txn) isDeferred(constraint catalog.ID, deferrable, initially bool) bool {
 	if t.auto || !deferrable {
 		return false
 	}
@@ -82,7 +82,7 @@ func (t *Txn) deferClaims(c *catalog.Collection, keys plan.OwnedKeys) (now plan.
 	now = keys[:0]
 	for _, k := range keys {
 		x := c.Index(k.Index)
-		waits := t.defers(x.ID, x.Deferrable, x.Deferred)
+		waits := t.isDeferred(x.ID, x.Deferrable, x.Deferred)
 		if waits {
 			later = append(later, unclaimed{c.ID, k})
 		}
@@ -178,16 +178,16 @@ func (t *Txn) checkDeferred(ctx context.Context, constraints []catalog.ID) (err 
 	if err != nil {
 		return err
 	}
-	x := &Stmt{t: t, s: Statement{Snapshot: snap, By: t.upkeep(), Now: clock.Now().Sub(epoch).Microseconds(), LockTimeout: t.lockTimeout}}
+	x := &Stmt{t: t, s: Statement{Snapshot: snap, By: t.maintenancePrincipal(), Now: clock.Now().Sub(epoch).Microseconds(), LockTimeout: t.lockTimeout}}
 	for _, id := range slices.Sorted(maps.Keys(claims)) {
 		if err := x.claimDeferred(ctx, x.s.Snapshot.Collection(id), claims[id]); err != nil {
-			return lost(err)
+			return asSerializationFailure(err)
 		}
 	}
 	s := constraintWork{x: x}
 	for _, id := range slices.Sorted(maps.Keys(parents)) {
-		if err := s.checkDeferred(ctx, reference(x.s.Snapshot, id), parents[id]); err != nil {
-			return lost(err)
+		if err := s.checkDeferred(ctx, findForeignKey(x.s.Snapshot, id), parents[id]); err != nil {
+			return asSerializationFailure(err)
 		}
 	}
 	t.mu.Lock()
@@ -231,9 +231,9 @@ func (s *constraintWork) checkDeferred(ctx context.Context, r catalog.Reference,
 	})
 }
 
-// reference finds a foreign key and its table by the key's ID. The table may have been replaced by
+// findForeignKey finds a foreign key and its table by the key's ID. The table may have been replaced by
 // a rewrite since the check was deferred.
-func reference(s *catalog.Snapshot, key catalog.ID) catalog.Reference {
+func findForeignKey(s *catalog.Snapshot, key catalog.ID) catalog.Reference {
 	for _, c := range s.AllCollections() {
 		for i := range c.ForeignKeys {
 			if (c.Life == catalog.InUse || c.Life == catalog.Rewriting) && c.ForeignKeys[i].ID == key {

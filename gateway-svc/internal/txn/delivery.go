@@ -146,7 +146,7 @@ func (s *sending) sendPart(ctx context.Context, shard catalog.Shard, rows []int3
 			return s.checkStored(op.Rows, reply)
 		case dberr.CodeOf(err) == dberr.ShardMoved && s.wasSplit(part):
 			return s.sendByShard(ctx, rows, key)
-		case !uncertain(err):
+		case !mayHaveExecuted(err):
 			return err
 		}
 	}

@@ -68,11 +68,11 @@ func (t *Txn) commitDraft(ctx context.Context, parts []*participant) error {
 	op := &plan.Decide{Txn: t.id, Primary: t.primaryVShard, Affected: t.affected}
 	err := t.prepare(ctx, parts)
 	if err == nil {
-		op.Commit, err = t.validate(ctx, t.toValidate())
+		op.Commit, err = t.validateReads(ctx, t.toValidate())
 	}
 	if err != nil {
 		t.abort(parts, false)
-		return lost(unanswered(err))
+		return asSerializationFailure(convertLostResponse(err))
 	}
 	for _, x := range parts {
 		op.Participants = append(op.Participants, x.prepareRecords...)
@@ -83,7 +83,7 @@ func (t *Txn) commitDraft(ctx context.Context, parts []*participant) error {
 		case wire.Committed:
 			return nil
 		case wire.Aborted:
-			return lost(unanswered(err))
+			return asSerializationFailure(convertLostResponse(err))
 		}
 		return errUnknown(err)
 	}
@@ -169,7 +169,7 @@ func (t *Txn) catalogFor(ctx context.Context, keys []catalog.ID) (*catalog.Snaps
 		s := t.c.catalog.Current().SeenBy(t.DraftID())
 		var held error
 		for i := 0; i < len(keys) && held == nil && len(s.Unseen()) > 0; i++ {
-			if r := reference(s, keys[i]); r.Child != nil {
+			if r := findForeignKey(s, keys[i]); r.Child != nil {
 				held = s.Held(r.Key.Parent, false)
 			}
 		}

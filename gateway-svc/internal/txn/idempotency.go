@@ -34,12 +34,12 @@ func (x *Stmt) writeSingleShard(ctx context.Context, p *router.Part, params []va
 	}
 	rows := resumed{sink: sink}
 	for {
-		req := x.request(params)
+		req := x.newRequest(params)
 		req.Idempotency = *key
-		reply, err := x.t.c.router.Send(ctx, p, req, rows.all())
-		if err != nil && uncertain(err) {
+		reply, err := x.t.c.router.Send(ctx, p, req, rows.forwardAll())
+		if err != nil && mayHaveExecuted(err) {
 			op := &plan.Settle{Session: key.Session, First: key.First(), Last: key.Sequence}
-			if reply, err = x.t.c.ResolveOutcomeAt(ctx, p, op, rows.remaining); err != nil {
+			if reply, err = x.t.c.ResolveOutcomeAt(ctx, p, op, rows.forwardRemaining); err != nil {
 				return 0, err
 			}
 			if reply.Outcome != wire.Committed {
@@ -62,9 +62,9 @@ func (x *Stmt) writeSingleShard(ctx context.Context, p *router.Part, params []va
 // fails.
 func (x *Stmt) Committed() bool { return x.stands }
 
-// uncertain reports whether a write that failed with err may have been executed, or may still be. A
+// mayHaveExecuted reports whether a write that failed with err may have been executed, or may still be. A
 // plain context error is not uncertain, because it originates on the caller's side.
-func uncertain(err error) bool {
+func mayHaveExecuted(err error) bool {
 	e, ok := dberr.As(err)
 	if !ok {
 		return false
@@ -116,8 +116,8 @@ type resumed struct {
 	passed int
 }
 
-// all returns a sink that forwards every row.
-func (r *resumed) all() func(*value.Batch) error {
+// forwardAll returns a sink that forwards every row.
+func (r *resumed) forwardAll() func(*value.Batch) error {
 	if r.sink == nil {
 		return nil
 	}
@@ -129,12 +129,12 @@ func (r *resumed) all() func(*value.Batch) error {
 	}
 }
 
-// remaining returns a sink for a repeated response, which skips the rows that were already forwarded.
-func (r *resumed) remaining() func(*value.Batch) error {
+// forwardRemaining returns a sink for a repeated response, which skips the rows that were already forwarded.
+func (r *resumed) forwardRemaining() func(*value.Batch) error {
 	if r.sink == nil {
 		return nil
 	}
-	skip, all := r.passed, r.all()
+	skip, all := r.passed, r.forwardAll()
 	return func(b *value.Batch) error {
 		if skip >= b.N {
 			skip -= b.N

@@ -28,16 +28,16 @@ var errNoFastPath = dberr.New(dberr.Spreads, "the insert cannot use the fast pat
 // bundleBytes limits the combined size of rows and keys, so that no shard needs two requests.
 const bundleBytes = 256 << 10
 
-// insert executes and commits an insert that is the only statement of its transaction.
-func (x *Stmt) insert(ctx context.Context, op plan.Op) (int64, error) {
-	parts, ok := x.bundles(ctx, op)
+// insertAndCommit executes and commits an insert that is the only statement of its transaction.
+func (x *Stmt) insertAndCommit(ctx context.Context, op plan.Op) (int64, error) {
+	parts, ok := x.buildBundles(ctx, op)
 	if !ok {
 		return 0, errNoFastPath
 	}
 	for _, p := range parts {
 		for _, op := range p.Op.(*plan.Bundle).Ops {
 			if parents, ok := op.(*plan.PointGet); ok {
-				if err := x.use(ctx, parents.Source.Table.ID, lock.RowShare); err != nil {
+				if err := x.lockRelatedTable(ctx, parents.Source.Table.ID, lock.RowShare); err != nil {
 					return 0, err
 				}
 			}
@@ -57,11 +57,11 @@ func (x *Stmt) insert(ctx context.Context, op plan.Op) (int64, error) {
 func (x *Stmt) commitBundles(ctx context.Context, parts []router.Part, rows int64) error {
 	t := x.t.c.Auto()
 	defer t.close()
-	t.enlist(&parts[0])
-	errs := each(len(parts), func(i int) error {
+	t.enlistParticipant(&parts[0])
+	errs := runConcurrently(len(parts), func(i int) error {
 		p := &parts[i]
-		req := withOp(x.request(nil), p.Op)
-		if req.Txn = t.enlist(p); i > 0 {
+		req := withOp(x.newRequest(nil), p.Op)
+		if req.Txn = t.enlistParticipant(p); i > 0 {
 			req.Prepare = &plan.Prepare{Txn: t.id, Primary: req.Txn.Primary, Statements: 1}
 		}
 		reply, err := t.c.router.Try(ctx, &p.Shard, req, nil) // Do not retry, because other shards are prepared and waiting.
@@ -79,16 +79,16 @@ func (x *Stmt) commitBundles(ctx context.Context, parts []router.Part, rows int6
 		return err
 	}
 	done, failed := t.takeParticipants()
-	if slices.Contains(errs[1:], nil) || slices.ContainsFunc(errs, uncertain) || ctx.Err() != nil {
+	if slices.Contains(errs[1:], nil) || slices.ContainsFunc(errs, mayHaveExecuted) || ctx.Err() != nil {
 		t.abort(append(done, failed...), false)
 	} else {
-		t.release(append(done, failed...))
+		t.releaseParticipants(append(done, failed...))
 	}
 	return cmp.Or(ctx.Err(), error(errNoFastPath))
 }
 
-// bundles returns each shard's work for an insert, starting with the shard of the first row.
-func (x *Stmt) bundles(ctx context.Context, insert plan.Op) (parts []router.Part, ok bool) {
+// buildBundles returns each shard's work for an insert, starting with the shard of the first row.
+func (x *Stmt) buildBundles(ctx context.Context, insert plan.Op) (parts []router.Part, ok bool) {
 	w := insert.About().Write
 	k, ok := newRowKeys(x.s.Snapshot, w)
 	if !ok {

@@ -22,10 +22,12 @@ type link struct {
 	parent *catalog.Collection
 }
 
-// to returns the IDs of the referenced columns of the parent.
-func (l link) to() []uint32 { return l.Key.ParentColumns(l.parent) }
+// parentColumns returns the IDs of the referenced columns of the parent.
+func (l link) parentColumns() []uint32 { return l.Key.ParentColumns(l.parent) }
 
-func (l link) values(key []byte) ([]value.Value, error) { return l.parent.DecodeKey(l.to(), key) }
+func (l link) decodeKey(key []byte) ([]value.Value, error) {
+	return l.parent.DecodeKey(l.parentColumns(), key)
+}
 
 // checkParents locks the parent rows that the written rows refer to, so that they remain until the
 // transaction ends. It fails if a parent is missing. If the statement goes on, a missing parent in
@@ -39,11 +41,11 @@ func (s *constraintWork) checkParents(ctx context.Context, wanted claims, goesOn
 		if l.parent == nil {
 			continue // The parent is being dropped together with its foreign keys.
 		}
-		keys, by, err := l.wanted(wanted.keys)
+		keys, by, err := l.referencedKeys(wanted.keys)
 		if err != nil {
 			return nil, err
 		}
-		if x.t.defers(k.ID, k.Deferrable, k.Deferred) {
+		if x.t.isDeferred(k.ID, k.Deferrable, k.Deferred) {
 			if err := x.t.deferKeys(k.ID, keys, false); err != nil {
 				return nil, err
 			}
@@ -60,7 +62,7 @@ func (s *constraintWork) checkParents(ctx context.Context, wanted claims, goesOn
 			err = s.requireNoChildren(ctx, l, missing, l.NoParent)
 		default:
 			var vals []value.Value
-			if vals, err = l.values(missing[0]); err == nil {
+			if vals, err = l.decodeKey(missing[0]); err == nil {
 				err = l.NoParent(l.parent, vals)
 			}
 		}
@@ -71,9 +73,9 @@ func (s *constraintWork) checkParents(ctx context.Context, wanted claims, goesOn
 	return left, nil
 }
 
-// wanted returns the distinct parent keys that rows refer to through this foreign key, and one
+// referencedKeys returns the distinct parent keys that rows refer to through this foreign key, and one
 // reference for each key.
-func (l link) wanted(all plan.OwnedKeys) (keys [][]byte, by map[string]plan.OwnedKey, err error) {
+func (l link) referencedKeys(all plan.OwnedKeys) (keys [][]byte, by map[string]plan.OwnedKey, err error) {
 	by = map[string]plan.OwnedKey{}
 	for _, o := range all {
 		if o.Index != l.Key.ID {
@@ -103,7 +105,7 @@ func (x *Stmt) lockParents(ctx context.Context, l link, keys [][]byte) (missing 
 	if l.parent.Life == catalog.Rewriting { // A row that is locked in the old table may be missing from its replacement.
 		return nil, catalog.ErrRewriting
 	}
-	if err := x.use(ctx, l.parent.ID, lock.RowShare); err != nil {
+	if err := x.lockRelatedTable(ctx, l.parent.ID, lock.RowShare); err != nil {
 		return nil, err
 	}
 	if err := x.s.Snapshot.Held(l.parent.ID, false); err != nil {
@@ -111,7 +113,7 @@ func (x *Stmt) lockParents(ctx context.Context, l link, keys [][]byte) (missing 
 	}
 	wanted := make(plan.Keys, len(keys))
 	for i, key := range keys {
-		vals, err := l.values(key)
+		vals, err := l.decodeKey(key)
 		if err != nil {
 			return nil, err
 		}
@@ -144,7 +146,7 @@ func (x *Stmt) lockRows(ctx context.Context, l link, rows, wanted plan.Keys) (pl
 	slices.SortFunc(rows, func(a, b plan.Key) int { // All statements lock in this order, to avoid deadlocks.
 		return cmp.Or(cmp.Compare(a.VShard, b.VShard), bytes.Compare(a.Key, b.Key))
 	})
-	src := plan.SourceOf(l.parent, l.to())
+	src := plan.SourceOf(l.parent, l.parentColumns())
 	src.Lock = plan.ForKeyShare
 	found := make(map[string]bool, len(rows))
 	var row []value.Value
@@ -170,9 +172,9 @@ func (x *Stmt) lockOwners(ctx context.Context, l link, wanted plan.Keys) (plan.K
 			return nil, err
 		}
 		var rows plan.Keys
-		now := x.now()
+		now := x.withOwnWrites()
 		for i := range parts {
-			err := now.read(ctx, &parts[i], 0, nil, func(b *value.Batch) error {
+			err := now.readPart(ctx, &parts[i], 0, nil, func(b *value.Batch) error {
 				for r := range b.N {
 					key, owner := strings.Clone(b.Cols[0].At(r).Str()), strings.Clone(b.Cols[1].At(r).Str())
 					if asked[key] != owner {
@@ -197,9 +199,9 @@ func (x *Stmt) lockOwners(ctx context.Context, l link, wanted plan.Keys) (plan.K
 
 func tableOf(c *catalog.Collection) plan.Table { return plan.Table{ID: c.ID, Version: c.Version} }
 
-// now returns a Stmt for foreign key lookups, which sees everything that x has written so far.
-func (x *Stmt) now() *Stmt {
-	now := &Stmt{t: x.t, s: x.s, before: x.t.written()}
+// withOwnWrites returns a Stmt for foreign key lookups, which sees everything that x has written so far.
+func (x *Stmt) withOwnWrites() *Stmt {
+	now := &Stmt{t: x.t, s: x.s, before: x.t.statementCounts()}
 	now.settling.Store(true)
 	return now
 }

@@ -18,7 +18,7 @@ import (
 
 // Read starts r on all its shards and returns the rows in order of arrival.
 func (x *Stmt) Read(ctx context.Context, r *physical.Request) (exec.Operator, error) {
-	if err := x.note(r); err != nil {
+	if err := x.recordRead(r); err != nil {
 		return nil, err
 	}
 	parts, err := router.Split(x.s.Snapshot, r.Op, r.VShards)
@@ -28,26 +28,26 @@ func (x *Stmt) Read(ctx context.Context, r *physical.Request) (exec.Operator, er
 	if len(parts) == 0 {
 		return exec.Empty{}, nil
 	}
-	ts, err := x.at(ctx, len(parts))
+	ts, err := x.readTimestamp(ctx, len(parts))
 	if err != nil {
 		return nil, err
 	}
-	if len(parts) == 1 && r.Op.About().Few || locks(r.Op) && x.quick(parts) {
+	if len(parts) == 1 && r.Op.About().Few || isLockingRead(r.Op) && x.shouldRunSequentially(parts) {
 		return &fetched{x: x, parts: parts, ts: ts, params: r.Params}, nil
 	}
-	if answers := x.small(ctx, parts, ts, r); answers != nil {
+	if answers := x.trySmallRead(ctx, parts, ts, r); answers != nil {
 		all := &answers[0]
 		for _, a := range answers[1:] {
 			all.List = append(all.List, a.List...)
 		}
 		return all, nil
 	}
-	s := x.stream(len(parts))
-	x.start(ctx, parts, ts, r, func(int) *stream { return s }, true)
+	s := x.openStream(len(parts))
+	x.startReads(ctx, parts, ts, r, func(int) *stream { return s }, true)
 	return s, nil
 }
 
-func (x *Stmt) stream(producers int) *stream {
+func (x *Stmt) openStream(producers int) *stream {
 	s := newStream(producers, &x.t.c.ahead)
 	x.mu.Lock()
 	defer x.mu.Unlock()
@@ -58,18 +58,18 @@ func (x *Stmt) stream(producers int) *stream {
 // ReadEach starts r on all its shards and returns several streams, each of which is in the order
 // that r specifies.
 func (x *Stmt) ReadEach(ctx context.Context, r *physical.Request) ([]exec.Operator, error) {
-	if err := x.note(r); err != nil {
+	if err := x.recordRead(r); err != nil {
 		return nil, err
 	}
 	parts, err := router.Split(x.s.Snapshot, r.Op, r.VShards)
 	if err != nil {
 		return nil, err
 	}
-	ts, err := x.at(ctx, len(parts))
+	ts, err := x.readTimestamp(ctx, len(parts))
 	if err != nil {
 		return nil, err
 	}
-	if answers := x.small(ctx, parts, ts, r); answers != nil {
+	if answers := x.trySmallRead(ctx, parts, ts, r); answers != nil {
 		ops := make([]exec.Operator, len(answers))
 		for i := range answers {
 			ops[i] = &answers[i]
@@ -79,16 +79,16 @@ func (x *Stmt) ReadEach(ctx context.Context, r *physical.Request) ([]exec.Operat
 	streams := make([]*stream, len(parts))
 	ops := make([]exec.Operator, len(parts))
 	for i := range parts {
-		streams[i] = x.stream(1)
+		streams[i] = x.openStream(1)
 		ops[i] = streams[i]
 	}
-	x.start(ctx, parts, ts, r, func(i int) *stream { return streams[i] }, false)
+	x.startReads(ctx, parts, ts, r, func(i int) *stream { return streams[i] }, false)
 	return ops, nil
 }
 
-// start runs the parts of a read in the background. If mixed is set, the order of rows does not
+// startReads runs the parts of a read in the background. If mixed is set, the order of rows does not
 // matter, so a part whose shard was split can be read from its successors.
-func (x *Stmt) start(ctx context.Context, parts []router.Part, ts uint64, r *physical.Request, to func(i int) *stream, mixed bool) {
+func (x *Stmt) startReads(ctx context.Context, parts []router.Part, ts uint64, r *physical.Request, to func(i int) *stream, mixed bool) {
 	ctx, cancel := context.WithCancel(ctx)
 	x.mu.Lock()
 	x.started++
@@ -113,12 +113,12 @@ func (x *Stmt) start(ctx context.Context, parts []router.Part, ts uint64, r *phy
 				s := to(first + i)
 				sink := func(b *value.Batch) error { return s.put(ctx, b) }
 				if err == nil {
-					err = x.read(ctx, &parts[i], ts, r.Params, sink)
-					if mixed && ts != 0 && !locks(parts[i].Op) && errors.Is(err, dberr.ShardMoved) {
+					err = x.readPart(ctx, &parts[i], ts, r.Params, sink)
+					if mixed && ts != 0 && !isLockingRead(parts[i].Op) && errors.Is(err, dberr.ShardMoved) {
 						err = x.readAnew(ctx, &parts[i], ts, r.Params, sink)
 					}
 				}
-				s.end(err)
+				s.finishProducer(err)
 			}
 			if left.Add(-int64(len(parts))) == 0 {
 				cancel()
@@ -130,8 +130,8 @@ func (x *Stmt) start(ctx context.Context, parts []router.Part, ts uint64, r *phy
 	}
 }
 
-// halt cancels the background reads and waits for them.
-func (x *Stmt) halt() {
+// cancelReads cancels the background reads and waits for them.
+func (x *Stmt) cancelReads() {
 	x.mu.Lock()
 	for _, cancel := range x.running {
 		cancel()
@@ -139,44 +139,44 @@ func (x *Stmt) halt() {
 	x.mu.Unlock()
 	x.wg.Wait()
 	for _, s := range x.streams {
-		s.drop()
+		s.discardUnread()
 	}
 	x.streams = nil
 }
 
-// read runs one part of a read. A read that locks rows counts as a write statement of the
+// readPart runs one part of a read. A read that locks rows counts as a write statement of the
 // transaction.
-func (x *Stmt) read(ctx context.Context, p *router.Part, ts uint64, params []value.Value, sink func(*value.Batch) error) (err error) {
+func (x *Stmt) readPart(ctx context.Context, p *router.Part, ts uint64, params []value.Value, sink func(*value.Batch) error) (err error) {
 	defer panics.Recover(&err) // Reads run in goroutines of their own.
-	req := x.request(params)
+	req := x.newRequest(params)
 	req.ReadTS = ts
-	if locks(p.Op) {
-		reply, err := x.locked(ctx, p, req, sink)
+	if isLockingRead(p.Op) {
+		reply, err := x.sendWriteStatement(ctx, p, req, sink)
 		if err == nil {
 			x.t.countStatement(p.Shard.ID, reply.VShards)
 			err = ctx.Err() // After a cancellation, rows may be missing.
 		}
 		return err
 	}
-	req.Txn = x.reader(p.Shard.ID)
+	req.Txn = x.readDescriptor(p.Shard.ID)
 	if req.Txn.ID != (plan.TxnID{}) {
 		_, err := x.t.c.router.Try(ctx, &p.Shard, withOp(req, p.Op), sink)
 		if err != nil && router.IsRetryable(err) {
-			return lost(err)
+			return asSerializationFailure(err)
 		}
-		return unanswered(err)
+		return convertLostResponse(err)
 	}
 	_, err = x.t.c.router.Send(ctx, p, req, sink)
-	return unanswered(err)
+	return convertLostResponse(err)
 }
 
-// reader returns the transaction descriptor for the statement's reads from a shard.
-func (x *Stmt) reader(shard uint32) wire.Txn {
+// readDescriptor returns the transaction descriptor for the statement's reads from a shard.
+func (x *Stmt) readDescriptor(shard uint32) wire.Txn {
 	n := x.before[shard]
 	if n == 0 {
 		return wire.Txn{Snapshot: x.t.snapshot}
 	}
-	t := x.t.reader(shard)
+	t := x.t.readDescriptor(shard)
 	if x.s.Shape.Parts {
 		t.Statement = n
 	}
@@ -187,7 +187,7 @@ func (x *Stmt) reader(shard uint32) wire.Txn {
 func (x *Stmt) readAnew(ctx context.Context, p *router.Part, ts uint64, params []value.Value, sink func(*value.Batch) error) (err error) {
 	defer panics.Recover(&err)
 	for _, p := range router.PartsAfterSplit(x.t.c.catalog.Current(), p) {
-		if err := x.read(ctx, &p, ts, params, sink); err != nil {
+		if err := x.readPart(ctx, &p, ts, params, sink); err != nil {
 			return err
 		}
 	}
@@ -206,7 +206,7 @@ type fetched struct {
 // Next returns the next batch of the result.
 func (f *fetched) Next(ctx context.Context, b *value.Batch) error {
 	for ; len(f.parts) > 0; f.parts = f.parts[1:] {
-		err := f.x.read(ctx, &f.parts[0], f.ts, f.params, func(in *value.Batch) error {
+		err := f.x.readPart(ctx, &f.parts[0], f.ts, f.params, func(in *value.Batch) error {
 			f.batches = append(f.batches, *in)
 			*in = value.Batch{}
 			return nil

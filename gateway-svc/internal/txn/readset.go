@@ -44,9 +44,9 @@ type pastRead struct {
 	zone    string
 }
 
-// note adds what a request reads to the read set. Lookups for unique keys and foreign keys are not
+// recordRead adds what a request reads to the read set. Lookups for unique keys and foreign keys are not
 // recorded, because locks protect them.
-func (x *Stmt) note(r *physical.Request) error {
+func (x *Stmt) recordRead(r *physical.Request) error {
 	if x.t.level != Serializable || x.s.AsOf != 0 {
 		return nil
 	}
@@ -123,9 +123,9 @@ func (s *readSet) add(a *plan.About, r *physical.Request, zone string) {
 	s.bytes += t.bytes
 }
 
-// overwrote removes a statement's keys from the read set if it changed all of them. Those rows were
+// forgetOverwrittenReads removes a statement's keys from the read set if it changed all of them. Those rows were
 // unchanged since the snapshot, and stay locked until the transaction ends.
-func (t *Txn) overwrote(a *plan.About, affected int64) {
+func (t *Txn) forgetOverwrittenReads(a *plan.About, affected int64) {
 	if t.level != Serializable || affected != int64(len(a.Keys)) {
 		return
 	}

@@ -55,7 +55,7 @@ func (x *resolver) add(shard uint32, o plan.Outcome) {
 	x.waiting[shard] = append(x.waiting[shard], o)
 	if !x.sending[shard] {
 		x.sending[shard] = true
-		x.wg.Go(func() { x.send(shard) })
+		x.wg.Go(func() { x.sendQueued(shard) })
 	}
 }
 
@@ -69,7 +69,7 @@ func (x *resolver) length() (n int64) {
 	return n
 }
 
-func (x *resolver) send(shard uint32) {
+func (x *resolver) sendQueued(shard uint32) {
 	for {
 		x.mu.Lock()
 		all := x.waiting[shard]

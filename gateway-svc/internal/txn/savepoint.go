@@ -83,7 +83,7 @@ func (t *Txn) RollbackTo(ctx context.Context, m *Savepoint) error {
 			t.failed = true
 			t.mu.Unlock()
 			t.Rollback(ctx)
-			return lost(err)
+			return asSerializationFailure(err)
 		}
 	}
 	t.mu.Lock()

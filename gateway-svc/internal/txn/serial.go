@@ -23,11 +23,11 @@ func (t *Txn) commitSerial(ctx context.Context, parts []*participant, reads []pa
 	op := &plan.Decide{Txn: t.id, Primary: t.primaryVShard, Affected: t.affected}
 	err := t.prepare(ctx, parts)
 	if err == nil {
-		op.Commit, err = t.validate(ctx, reads)
+		op.Commit, err = t.validateReads(ctx, reads)
 	}
 	if err != nil {
 		t.abort(parts, false)
-		return cmp.Or(ctx.Err(), lost(unanswered(err)))
+		return cmp.Or(ctx.Err(), asSerializationFailure(convertLostResponse(err)))
 	}
 	for _, x := range parts[1:] {
 		op.Participants = append(op.Participants, x.prepareRecords...)
@@ -38,13 +38,13 @@ func (t *Txn) commitSerial(ctx context.Context, parts []*participant, reads []pa
 // validations is the number of reads that are validated concurrently.
 const validations = 8
 
-// validate fetches a fresh timestamp and checks that the reads are unchanged up to it.
-func (t *Txn) validate(ctx context.Context, reads []pastRead) (uint64, error) {
+// validateReads fetches a fresh timestamp and checks that the reads are unchanged up to it.
+func (t *Txn) validateReads(ctx context.Context, reads []pastRead) (uint64, error) {
 	at, err := t.c.oracle.Fetch(ctx)
 	if err != nil {
 		return 0, err
 	}
-	return at, cmp.Or(each(min(validations, len(reads)), func(i int) (err error) {
+	return at, cmp.Or(runConcurrently(min(validations, len(reads)), func(i int) (err error) {
 		for ; i < len(reads) && err == nil; i += validations {
 			if err = t.validateRead(ctx, &reads[i], at); errors.Is(err, dberr.ShardMoved) {
 				err = t.validateRead(ctx, &reads[i], at)
@@ -57,24 +57,24 @@ func (t *Txn) validate(ctx context.Context, reads []pastRead) (uint64, error) {
 // validateRead validates one read on the shards that currently own its rows.
 func (t *Txn) validateRead(ctx context.Context, r *pastRead, at uint64) error {
 	all := t.c.catalog.Current()
-	if t.dropped(all, r.op.About().Table.ID) {
+	if t.wasDropped(all, r.op.About().Table.ID) {
 		return dberr.New(dberr.SerializationFailure, "could not serialize access: a table was dropped, truncated or rewritten")
 	}
 	parts, err := router.Split(all, r.op, r.vshards)
 	if err != nil {
 		return err
 	}
-	return cmp.Or(each(len(parts), func(i int) error {
+	return cmp.Or(runConcurrently(len(parts), func(i int) error {
 		_, err := t.c.router.Send(ctx, &parts[i], &wire.ExecuteRequest{
-			Unchanged: true, Txn: wire.Txn{ID: t.id, Snapshot: t.snapshot}, ReadTS: at, Params: r.params, TimeZone: r.zone, By: t.upkeep(),
+			Unchanged: true, Txn: wire.Txn{ID: t.id, Snapshot: t.snapshot}, ReadTS: at, Params: r.params, TimeZone: r.zone, By: t.maintenancePrincipal(),
 		}, nil)
 		return err
 	})...)
 }
 
-// dropped reports whether another transaction has taken a table out of use. Its rows no longer
+// wasDropped reports whether another transaction has taken a table out of use. Its rows no longer
 // change, but the rows of its replacement may, so validating it would prove nothing.
-func (t *Txn) dropped(all *catalog.Snapshot, id catalog.ID) bool {
+func (t *Txn) wasDropped(all *catalog.Snapshot, id catalog.ID) bool {
 	inUse := func(s *catalog.Snapshot) bool {
 		return s.Collection(id) != nil && s.Collection(id).Life == catalog.InUse
 	}
@@ -88,7 +88,7 @@ func (t *Txn) explainUniqueViolation(ctx context.Context, err error) error {
 	if t.level != Serializable || dberr.CodeOf(err) != dberr.UniqueViolation {
 		return err
 	}
-	if _, changed := t.validate(ctx, t.toValidate()); dberr.CodeOf(changed) == dberr.SerializationFailure {
+	if _, changed := t.validateReads(ctx, t.toValidate()); dberr.CodeOf(changed) == dberr.SerializationFailure {
 		return changed
 	}
 	return err

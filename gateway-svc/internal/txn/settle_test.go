@@ -57,7 +57,7 @@ func TestWhatWasUnknownOnceStaysSo(t *testing.T) {
 				follower.Put(catalog.Edit(catalog.Build()).SetShards(catalog.EvenShards(1, "n1")).Snapshot(2))
 				tx := New(Deps{Directory: dir, Catalog: follower}).Begin(ReadCommitted, false)
 				shard := follower.Current().Shards()[0]
-				tx.enlist(&router.Part{Shard: shard, Op: &plan.PointInsert{}})
+				tx.enlistParticipant(&router.Part{Shard: shard, Op: &plan.PointInsert{}})
 				tx.countStatement(shard.ID, []uint16{0})
 				began := time.Now()
 				err := tx.Commit(t.Context())
@@ -86,7 +86,7 @@ func TestEndedTransactionsAreNotRenewed(t *testing.T) {
 	if err := tx.Rollback(t.Context()); err != nil {
 		t.Fatal(err)
 	}
-	tx.enlist(&router.Part{Shard: follower.Current().Shards()[0], Op: &plan.PointInsert{}})
+	tx.enlistParticipant(&router.Part{Shard: follower.Current().Shards()[0], Op: &plan.PointInsert{}})
 	if len(c.open) > 0 {
 		t.Error("the transaction is open again")
 	}
@@ -100,7 +100,7 @@ func spanning(dir *scripted, shards ...catalog.Shard) *Txn {
 	c.resolver.close()
 	tx := c.Begin(ReadCommitted, false)
 	for _, d := range shards {
-		tx.enlist(&router.Part{Shard: d, VShard: d.First})
+		tx.enlistParticipant(&router.Part{Shard: d, VShard: d.First})
 		tx.countStatement(d.ID, []uint16{d.First})
 	}
 	return tx
@@ -144,7 +144,7 @@ func TestCommitAfterTheLeaderTimeout(t *testing.T) {
 			follower.Put(catalog.Edit(catalog.Build()).SetShards(catalog.EvenShards(1, "n1")).Snapshot(2))
 			tx := New(Deps{Directory: &scripted{answers: answers}, Catalog: follower, LeaderTimeout: 3 * time.Second}).Begin(ReadCommitted, false)
 			shard := follower.Current().Shards()[0]
-			tx.enlist(&router.Part{Shard: shard, Op: &plan.PointInsert{}})
+			tx.enlistParticipant(&router.Part{Shard: shard, Op: &plan.PointInsert{}})
 			tx.countStatement(shard.ID, []uint16{0})
 			began := time.Now()
 			err := tx.Commit(t.Context())

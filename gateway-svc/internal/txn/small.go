@@ -14,11 +14,11 @@ import (
 	"nodedb.internal/services/sql/value"
 )
 
-// small attempts a read with one request per node, and returns each node's complete response. It
+// trySmallRead attempts a read with one request per node, and returns each node's complete response. It
 // returns nil if the read is not small or if anything fails. No row has been delivered in that
 // case, and the caller falls back to one stream per shard, which finds leaders, follows splits and
 // reports errors.
-func (x *Stmt) small(ctx context.Context, parts []router.Part, ts uint64, r *physical.Request) []exec.Batches {
+func (x *Stmt) trySmallRead(ctx context.Context, parts []router.Part, ts uint64, r *physical.Request) []exec.Batches {
 	// A timestamp that the client chose must be checked before leadership is confirmed, so it rules
 	// out a small read.
 	if x.s.AsOf != 0 || r.Many || !maybeSmall(r.Op, parts) {
@@ -28,9 +28,9 @@ func (x *Stmt) small(ctx context.Context, parts []router.Part, ts uint64, r *phy
 	answers := make([]exec.Batches, len(groups))
 	var failed atomic.Bool
 	ask := func(i int) {
-		req, bytes := x.request(r.Params), 0
+		req, bytes := x.newRequest(r.Params), 0
 		req.Op, req.ReadTS = r.Op, ts
-		err := x.t.c.router.TryTogether(ctx, groups[i], req, x.reader, func(b *value.Batch) error {
+		err := x.t.c.router.TryTogether(ctx, groups[i], req, x.readDescriptor, func(b *value.Batch) error {
 			if bytes += b.Bytes(); bytes > exec.BatchBytes {
 				return errWide
 			}
@@ -58,8 +58,8 @@ func (x *Stmt) small(ctx context.Context, parts []router.Part, ts uint64, r *phy
 // goroutines.
 const quickRows = 8
 
-// quick reports whether the parts of an operation are faster to run sequentially.
-func (x *Stmt) quick(parts []router.Part) bool {
+// shouldRunSequentially reports whether the parts of an operation are faster to run sequentially.
+func (x *Stmt) shouldRunSequentially(parts []router.Part) bool {
 	rows := 0
 	for i := range parts {
 		a := parts[i].Op.About()

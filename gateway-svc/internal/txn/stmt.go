@@ -88,7 +88,7 @@ func (t *Txn) Statement(ctx context.Context, s Statement) (*Stmt, error) {
 	if writes && t.readOnly {
 		return nil, dberr.New(dberr.ReadOnlyTransaction, "cannot execute the statement in a read-only transaction")
 	}
-	x := &Stmt{t: t, s: s, before: t.written()}
+	x := &Stmt{t: t, s: s, before: t.statementCounts()}
 	t.session.Store(s.Session)
 	t.mu.Lock()
 	t.user = s.By.User
@@ -97,7 +97,7 @@ func (t *Txn) Statement(ctx context.Context, s Statement) (*Stmt, error) {
 		return nil, err
 	}
 	if s.AsOf != 0 {
-		x.choose(s.AsOf)
+		x.setReadTimestamp(s.AsOf)
 	}
 	return x, nil
 }
@@ -121,16 +121,16 @@ func (t *Txn) takeSnapshot(ctx context.Context) error {
 	return nil
 }
 
-// choose sets the timestamp at which the statement reads.
-func (x *Stmt) choose(ts uint64) {
+// setReadTimestamp sets the timestamp at which the statement reads.
+func (x *Stmt) setReadTimestamp(ts uint64) {
 	x.readTS, x.chosen = ts, true
 	x.t.c.pinTimestamp(x, ts)
 }
 
-// at returns the timestamp for a read with the given number of parts. That is the transaction's
+// readTimestamp returns the timestamp for a read with the given number of parts. That is the transaction's
 // snapshot, or else a timestamp for the statement. It is 0, for the newest state, if one shard
 // serves the whole statement.
-func (x *Stmt) at(ctx context.Context, parts int) (uint64, error) {
+func (x *Stmt) readTimestamp(ctx context.Context, parts int) (uint64, error) {
 	if x.chosen {
 		return x.readTS, nil
 	}
@@ -145,11 +145,11 @@ func (x *Stmt) at(ctx context.Context, parts int) (uint64, error) {
 	if err != nil {
 		return 0, err
 	}
-	x.choose(ts)
+	x.setReadTimestamp(ts)
 	return ts, nil
 }
 
-func (x *Stmt) request(params []value.Value) *wire.ExecuteRequest {
+func (x *Stmt) newRequest(params []value.Value) *wire.ExecuteRequest {
 	by := x.s.By
 	by.Enforcement = by.Enforcement || x.settling.Load()
 	return &wire.ExecuteRequest{
@@ -163,17 +163,17 @@ func withOp(req *wire.ExecuteRequest, op plan.Op) *wire.ExecuteRequest {
 	return req
 }
 
-func locks(op plan.Op) bool { return op.About().Class == plan.Locks }
+func isLockingRead(op plan.Op) bool { return op.About().Class == plan.Locks }
 
-// locked sends a write statement of the transaction to one shard. If the shard already has
+// sendWriteStatement sends a write statement of the transaction to one shard. If the shard already has
 // statements of the transaction, the request does not follow a leader change, because a new leader
 // would not have them.
-func (x *Stmt) locked(ctx context.Context, p *router.Part, req *wire.ExecuteRequest, sink func(*value.Batch) error) (*wire.ExecuteReply, error) {
-	again := !x.t.begun(p.Shard.ID)
-	req.Txn = x.t.enlist(p)
+func (x *Stmt) sendWriteStatement(ctx context.Context, p *router.Part, req *wire.ExecuteRequest, sink func(*value.Batch) error) (*wire.ExecuteReply, error) {
+	again := !x.t.hasStateOn(p.Shard.ID)
+	req.Txn = x.t.enlistParticipant(p)
 	if again {
 		reply, err := x.t.c.router.Send(ctx, p, req, sink)
-		return reply, unanswered(err)
+		return reply, convertLostResponse(err)
 	}
 	for attempt := 0; ; attempt++ {
 		reply, err := x.t.c.router.Try(ctx, &p.Shard, withOp(req, p.Op), sink)
@@ -184,9 +184,9 @@ func (x *Stmt) locked(ctx context.Context, p *router.Part, req *wire.ExecuteRequ
 			}
 		}
 		if err != nil && router.IsRetryable(err) {
-			err = lost(err)
+			err = asSerializationFailure(err)
 		}
-		return reply, unanswered(err)
+		return reply, convertLostResponse(err)
 	}
 }
 
@@ -217,25 +217,25 @@ func (x *Stmt) Write(ctx context.Context, r *physical.Request, sink func(*value.
 			return n, err
 		}
 	} else if only && about.Write != nil {
-		if n, err := x.insert(ctx, r.Op); !errors.Is(err, dberr.Spreads) {
+		if n, err := x.insertAndCommit(ctx, r.Op); !errors.Is(err, dberr.Spreads) {
 			return n, err
 		}
 	}
-	if err := x.note(r); err != nil {
+	if err := x.recordRead(r); err != nil {
 		return 0, err
 	}
 	if unique {
-		x.expect(about.Table)
+		x.expectKeyChanges(about.Table)
 	}
 	ts := uint64(0)
 	if about.Scans { // The write must find its rows in the statement's snapshot.
-		if ts, err = x.at(ctx, len(parts)); err != nil {
+		if ts, err = x.readTimestamp(ctx, len(parts)); err != nil {
 			return 0, err
 		}
 	}
 	n, err := x.writeParts(ctx, parts, ts, r.Params, sink, unique)
 	if err == nil {
-		x.t.overwrote(&about, n)
+		x.t.forgetOverwrittenReads(&about, n)
 	}
 	if err == nil && unique {
 		err = x.claimSoon(ctx, &about)
@@ -286,7 +286,7 @@ func (x *Stmt) writeParts(ctx context.Context, parts []router.Part, ts uint64, p
 			}
 		}
 	}
-	if len(parts) == 1 || x.quick(parts) {
+	if len(parts) == 1 || x.shouldRunSequentially(parts) {
 		all(parts)
 		return affected, err
 	}
@@ -300,9 +300,9 @@ func (x *Stmt) writeParts(ctx context.Context, parts []router.Part, ts uint64, p
 
 // writePart sends a write statement of the transaction to one shard.
 func (x *Stmt) writePart(ctx context.Context, p *router.Part, ts uint64, params []value.Value, sink func(*value.Batch) error) (int64, error) {
-	req := x.request(params)
+	req := x.newRequest(params)
 	req.ReadTS = ts
-	reply, err := x.locked(ctx, p, req, sink)
+	reply, err := x.sendWriteStatement(ctx, p, req, sink)
 	if err != nil {
 		return 0, err
 	}
@@ -317,7 +317,7 @@ func (x *Stmt) writePart(ctx context.Context, p *router.Part, ts uint64, params 
 // commits the writes. In a block, an error fails the transaction. Finish returns the error to
 // report.
 func (x *Stmt) Finish(ctx context.Context, affected int64, err error) error {
-	x.halt()
+	x.cancelReads()
 	x.t.c.unpinTimestamp(x)
 	if err == nil {
 		err = x.EnforceKeys(ctx)

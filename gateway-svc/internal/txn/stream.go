@@ -38,13 +38,13 @@ func newStream(producers int, waiting *atomic.Int64) *stream {
 	}
 }
 
-// weight returns how much of a stream's byte capacity a batch uses. A batch that exceeds the
+// batchWeight returns how much of a stream's byte capacity a batch uses. A batch that exceeds the
 // capacity uses all of it.
-func weight(b *value.Batch) int64 { return int64(min(b.Bytes(), aheadBytes)) }
+func batchWeight(b *value.Batch) int64 { return int64(min(b.Bytes(), aheadBytes)) }
 
 // put moves the contents of b into the stream and leaves b empty.
 func (s *stream) put(ctx context.Context, b *value.Batch) error {
-	n := weight(b)
+	n := batchWeight(b)
 	if err := s.room.Acquire(ctx, n); err != nil {
 		return err
 	}
@@ -59,33 +59,33 @@ func (s *stream) put(ctx context.Context, b *value.Batch) error {
 	}
 }
 
-// drop discards the unread batches. The producers must have ended.
-func (s *stream) drop() {
+// discardUnread discards the unread batches. The producers must have ended.
+func (s *stream) discardUnread() {
 	for {
 		select {
 		case b := <-s.batches:
-			s.taken(&b)
+			s.releaseCapacity(&b)
 		default:
 			return
 		}
 	}
 }
 
-func (s *stream) taken(b *value.Batch) {
-	n := weight(b)
+func (s *stream) releaseCapacity(b *value.Batch) {
+	n := batchWeight(b)
 	s.waiting.Add(-n)
 	s.room.Release(n)
 }
 
-// end reports that a producer has finished.
-func (s *stream) end(err error) { s.ends <- err }
+// finishProducer reports that a producer has finished.
+func (s *stream) finishProducer(err error) { s.ends <- err }
 
 // Next yields the next batch of any producer.
 func (s *stream) Next(ctx context.Context, b *value.Batch) error {
 	for s.err == nil {
 		select {
 		case *b = <-s.batches:
-			s.taken(b)
+			s.releaseCapacity(b)
 			return nil
 		default:
 		}
@@ -95,7 +95,7 @@ func (s *stream) Next(ctx context.Context, b *value.Batch) error {
 		}
 		select {
 		case *b = <-s.batches:
-			s.taken(b)
+			s.releaseCapacity(b)
 			return nil
 		case err := <-s.ends:
 			s.left--

@@ -26,8 +26,8 @@ func (x *Stmt) asOwner(c *catalog.Collection, needs []plan.RequiredPrivilege, do
 	return x.s.Tables.AsOwner(c, needs, do)
 }
 
-// use locks a table that the statement reaches through a foreign key.
-func (x *Stmt) use(ctx context.Context, id catalog.ID, m lock.Mode) error {
+// lockRelatedTable locks a table that the statement reaches through a foreign key.
+func (x *Stmt) lockRelatedTable(ctx context.Context, id catalog.ID, m lock.Mode) error {
 	if x.s.Tables == nil {
 		return nil
 	}

@@ -16,9 +16,9 @@ func (x *Stmt) seesAll(ctx context.Context, table plan.Table) error {
 	if x.t.Snapshot() == 0 || !c.Versioned() || catalog.IsTemp(c.Schema) {
 		return nil
 	}
-	_, err := x.t.validate(ctx, []pastRead{{op: &plan.Scan{Source: plan.Source{Table: table}}}})
+	_, err := x.t.validateReads(ctx, []pastRead{{op: &plan.Scan{Source: plan.Source{Table: table}}}})
 	if dberr.CodeOf(err) == dberr.SerializationFailure {
 		return dberr.Wrap(err, dberr.SerializationFailure, "could not serialize access: \"%s\" has changed since the transaction's snapshot", c.Name)
 	}
-	return lost(unanswered(err))
+	return asSerializationFailure(convertLostResponse(err))
 }

@@ -108,8 +108,8 @@ func (c *Coordinator) AutoSerializable() *Txn {
 	return t
 }
 
-// upkeep returns the authorization for requests that the transaction makes between its statements.
-func (t *Txn) upkeep() wire.Principal {
+// maintenancePrincipal returns the authorization for requests that the transaction makes between its statements.
+func (t *Txn) maintenancePrincipal() wire.Principal {
 	t.mu.Lock()
 	defer t.mu.Unlock()
 	return wire.Principal{User: t.user, Enforcement: true}
@@ -143,10 +143,10 @@ func (t *Txn) shardIDs() []uint32 {
 	return ids
 }
 
-// enlist registers a shard as a participant and numbers the next write statement for it. The first
+// enlistParticipant registers a shard as a participant and numbers the next write statement for it. The first
 // participant becomes the primary shard. The number is consumed only when the statement succeeds
 // (see countStatement).
-func (t *Txn) enlist(p *router.Part) wire.Txn {
+func (t *Txn) enlistParticipant(p *router.Part) wire.Txn {
 	t.mu.Lock()
 	defer t.mu.Unlock()
 	if t.shards == nil {
@@ -193,9 +193,9 @@ func (t *Txn) countStatement(shard uint32, vshards []uint16) {
 	}
 }
 
-// reader returns the transaction descriptor for a read from a shard. It contains only the snapshot
+// readDescriptor returns the transaction descriptor for a read from a shard. It contains only the snapshot
 // if the transaction has no writes there.
-func (t *Txn) reader(shard uint32) wire.Txn {
+func (t *Txn) readDescriptor(shard uint32) wire.Txn {
 	t.mu.Lock()
 	defer t.mu.Unlock()
 	x := t.shards[shard]
@@ -205,8 +205,8 @@ func (t *Txn) reader(shard uint32) wire.Txn {
 	return wire.Txn{ID: t.id, Primary: t.primaryVShard, Statement: x.statements, Snapshot: t.snapshot, StartTime: t.born}
 }
 
-// written returns the number of the transaction's statements that each shard has executed.
-func (t *Txn) written() map[uint32]uint32 {
+// statementCounts returns the number of the transaction's statements that each shard has executed.
+func (t *Txn) statementCounts() map[uint32]uint32 {
 	t.mu.Lock()
 	defer t.mu.Unlock()
 	if len(t.shards) == 0 {
@@ -219,8 +219,8 @@ func (t *Txn) written() map[uint32]uint32 {
 	return m
 }
 
-// begun reports whether a shard holds state of the transaction that a leader change would lose.
-func (t *Txn) begun(shard uint32) bool {
+// hasStateOn reports whether a shard holds state of the transaction that a leader change would lose.
+func (t *Txn) hasStateOn(shard uint32) bool {
 	t.mu.Lock()
 	defer t.mu.Unlock()
 	x := t.shards[shard]
@@ -295,7 +295,7 @@ func (t *Txn) Commit(ctx context.Context) error {
 	}
 	defer t.close()
 	parts, idle := t.takeParticipants()
-	if t.release(idle); len(parts) == 0 && !t.Drafted() {
+	if t.releaseParticipants(idle); len(parts) == 0 && !t.Drafted() {
 		return nil
 	}
 	limited, end := context.WithTimeout(ctx, commitTimeout)
@@ -320,15 +320,15 @@ func (t *Txn) Commit(ctx context.Context) error {
 func (t *Txn) Rollback(context.Context) error {
 	defer t.close()
 	parts, idle := t.takeParticipants()
-	if t.release(append(parts, idle...)); t.Drafted() {
+	if t.releaseParticipants(append(parts, idle...)); t.Drafted() {
 		t.abort(nil, false)
 	}
 	return nil
 }
 
-// release asks shards to discard the transaction. Failures are harmless, because shards drop a
+// releaseParticipants asks shards to discard the transaction. Failures are harmless, because shards drop a
 // transaction that is not renewed.
-func (t *Txn) release(xs []*participant) {
+func (t *Txn) releaseParticipants(xs []*participant) {
 	if len(xs) == 0 {
 		return
 	}
@@ -346,9 +346,9 @@ func (t *Txn) release(xs []*participant) {
 	wg.Wait()
 }
 
-// lost converts errors that mean that a shard, its leader or a table changed during the transaction
+// asSerializationFailure converts errors that mean that a shard, its leader or a table changed during the transaction
 // into a serialization failure, which clients retry.
-func lost(err error) error {
+func asSerializationFailure(err error) error {
 	switch dberr.CodeOf(err) {
 	case dberr.NotLeader, dberr.NoLeader, dberr.ShardMoved, dberr.Draining, dberr.SchemaChanged, dberr.WouldWait, dberr.TooOld:
 		return dberr.Wrap(err, dberr.SerializationFailure, "could not serialize access: a shard or a table changed during the transaction")
@@ -356,9 +356,9 @@ func lost(err error) error {
 	return err
 }
 
-// unanswered converts a lost response to a read, or to a statement within a transaction, into a
+// convertLostResponse converts a lost response to a read, or to a statement within a transaction, into a
 // serialization failure. Retrying is safe, because nothing takes effect without a Commit.
-func unanswered(err error) error {
+func convertLostResponse(err error) error {
 	if err == nil || dberr.CodeOf(err).Safety() != dberr.Unknown {
 		return err
 	}

@@ -54,8 +54,8 @@ func (x *Stmt) collectKeys(sink func(*value.Batch) error) func(*value.Batch) err
 	}
 }
 
-// expect prepares to collect the changed keys of a write to a table.
-func (x *Stmt) expect(t plan.Table) {
+// expectKeyChanges prepares to collect the changed keys of a write to a table.
+func (x *Stmt) expectKeyChanges(t plan.Table) {
 	x.mu.Lock()
 	defer x.mu.Unlock()
 	if n := len(x.claims); n == 0 || x.claims[n-1].table != t {
