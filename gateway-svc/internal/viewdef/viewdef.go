@@ -42,7 +42,7 @@ func Text(snap *catalog.Snapshot, c *catalog.Collection, visible Visible) (strin
 			return "", dberr.New(dberr.UndefinedTable, "could not open relation with OID %d", s.ID)
 		}
 		if s.Alias != "" {
-			r.items[s.Alias] = r.item(s, of)
+			r.items[s.Alias] = r.newItem(s, of)
 		}
 	}
 	return format.Query(withColumnNames(q, c), r.renameNode), nil
@@ -93,7 +93,7 @@ func (r *renaming) recordNames(node any) any {
 	return node
 }
 
-func (r *renaming) item(s *catalog.ViewSource, c *catalog.Collection) *item {
+func (r *renaming) newItem(s *catalog.ViewSource, c *catalog.Collection) *item {
 	it := &item{name: r.nameOf(c), alias: ast.Alias{Name: s.Alias}, columns: map[string]string{}}
 	if s.Unnamed && r.aliases[c.Name] == 0 && r.pinned[s.Alias] == 0 {
 		it.alias.Name = r.aliases.Fresh(c.Name)
