@@ -190,7 +190,7 @@ func (s *Server) GetStatus(context.Context, *membershipv1.GetStatusRequest) (*me
 	st := s.cluster.Status()
 	return &membershipv1.GetStatusResponse{
 		Node: st.Node, Phase: st.Phase, Ready: st.Ready, ClusterId: st.ClusterID, CatalogVersion: st.CatalogVersion,
-		Leader: st.Leader, Term: st.Term, Applied: st.Applied, Members: members(st.Members), Nodes: st.Nodes, Shards: st.Shards,
+		Leader: st.Leader, Term: st.Term, Applied: st.Applied, Members: membersToProto(st.Members), Nodes: st.Nodes, Shards: st.Shards,
 		SchemaChanges: st.SchemaChanges, Replication: st.Replication, InitialStorageNodes: st.InitialStorageNodes,
 	}, nil
 }
@@ -236,10 +236,10 @@ func (s *Server) ListShards(ctx context.Context, _ *membershipv1.ListShardsReque
 
 // ListMembers returns the members of the metadata group.
 func (s *Server) ListMembers(context.Context, *membershipv1.ListMembersRequest) (*membershipv1.ListMembersResponse, error) {
-	return &membershipv1.ListMembersResponse{Members: members(s.cluster.Members())}, nil
+	return &membershipv1.ListMembersResponse{Members: membersToProto(s.cluster.Members())}, nil
 }
 
-func members(all []rpcclient.MemberStatus) []*membershipv1.Member {
+func membersToProto(all []rpcclient.MemberStatus) []*membershipv1.Member {
 	var list []*membershipv1.Member
 	for _, m := range all {
 		list = append(list, &membershipv1.Member{Node: m.Node, Voter: m.Voter, Leader: m.Leader})
@@ -254,7 +254,7 @@ func (s *Server) AddMember(ctx context.Context, r *membershipv1.AddMemberRequest
 			return c.AddMember(ctx, r)
 		})
 	}
-	return &membershipv1.AddMemberResponse{Members: members(s.cluster.Members())}, nil
+	return &membershipv1.AddMemberResponse{Members: membersToProto(s.cluster.Members())}, nil
 }
 
 // electionPause is how long a call waits for a new leader before it retries.
@@ -266,7 +266,7 @@ func (s *Server) RemoveMember(ctx context.Context, r *membershipv1.RemoveMemberR
 	for {
 		err := s.cluster.RemoveMember(ctx, r.Node)
 		if err == nil {
-			return &membershipv1.RemoveMemberResponse{Members: members(s.cluster.Members())}, nil
+			return &membershipv1.RemoveMemberResponse{Members: membersToProto(s.cluster.Members())}, nil
 		}
 		resp, err := forwardToLeader(ctx, s, err, func(ctx context.Context, c membershipv1.ClusterServiceClient) (*membershipv1.RemoveMemberResponse, error) {
 			return c.RemoveMember(ctx, r)
