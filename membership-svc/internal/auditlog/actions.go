@@ -9,9 +9,9 @@ import (
 	"nodedb.internal/services/schema/catalog"
 )
 
-// actions describes what the records in course do to catalog s. It mentions objects by name and
+// describeActions describes what the records in course do to catalog s. It mentions objects by name and
 // omits their values, which may be secrets.
-func actions(s *catalog.Snapshot, course []catalog.Record) (all []string) {
+func describeActions(s *catalog.Snapshot, course []catalog.Record) (all []string) {
 	b, last := catalog.Edit(s), map[string]int{}
 	for i, r := range course {
 		b.Put(r)
@@ -23,7 +23,7 @@ func actions(s *catalog.Snapshot, course []catalog.Record) (all []string) {
 		if last[r.Place()] != i || r.Kind == catalog.RecordLocks.Name() || r.Kind == catalog.Drafts.Name() {
 			continue
 		}
-		was, is := n.of(s.Now(&r)), n.of(r)
+		was, is := n.nameOfRecord(s.Now(&r)), n.nameOfRecord(r)
 		name, action := is, "alter "+is
 		switch {
 		case was == "" && is == "":
@@ -57,9 +57,9 @@ type names struct {
 	objects       map[catalog.Object]string
 }
 
-// of returns a readable name for the value of a record, or "" if the value is absent or hidden from
+// nameOfRecord returns a readable name for the value of a record, or "" if the value is absent or hidden from
 // users.
-func (n *names) of(r catalog.Record) string {
+func (n *names) nameOfRecord(r catalog.Record) string {
 	switch v := r.Value.(type) {
 	case nil:
 		return ""
@@ -73,9 +73,9 @@ func (n *names) of(r catalog.Record) string {
 	case *catalog.User:
 		return "role " + v.Name
 	case *catalog.Membership:
-		return "membership of " + n.role(v.Member) + " in " + n.role(v.Role)
+		return "membership of " + n.roleName(v.Member) + " in " + n.roleName(v.Role)
 	case *catalog.ACL:
-		return "privileges on " + n.object(v.Object)
+		return "privileges on " + n.objectName(v.Object)
 	case *catalog.Setting:
 		if strings.HasPrefix(v.Name, "audit_") {
 			return fmt.Sprintf("setting %s to %q", v.Name, v.Value)
@@ -84,7 +84,7 @@ func (n *names) of(r catalog.Record) string {
 	return r.Place()
 }
 
-func (n *names) role(id catalog.ID) string {
+func (n *names) roleName(id catalog.ID) string {
 	if n.roles == nil {
 		n.roles = map[catalog.ID]string{}
 		for _, s := range []*catalog.Snapshot{n.before, n.after} {
@@ -96,18 +96,18 @@ func (n *names) role(id catalog.ID) string {
 	return cmp.Or(n.roles[id], "role "+id.Key())
 }
 
-func (n *names) object(o catalog.Object) string {
+func (n *names) objectName(o catalog.Object) string {
 	if n.objects == nil {
 		n.objects = map[catalog.Object]string{catalog.Database: "the database"}
 		for _, s := range []*catalog.Snapshot{n.before, n.after} {
 			for _, c := range s.Collections() {
-				n.objects[c.Object()] = n.of(catalog.Record{Value: c})
+				n.objects[c.Object()] = n.nameOfRecord(catalog.Record{Value: c})
 			}
 			for _, x := range s.Schemas() {
 				n.objects[x.Object()] = "schema " + x.Name
 			}
 			for _, t := range catalog.Types.All(s) {
-				n.objects[t.Object()] = n.of(catalog.Record{Value: t})
+				n.objects[t.Object()] = n.nameOfRecord(catalog.Record{Value: t})
 			}
 		}
 	}

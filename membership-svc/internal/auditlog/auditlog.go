@@ -50,7 +50,7 @@ func maxEntries(s *metagroup.State) uint64 {
 // Began returns the records that log the start of a change. course holds the records that the
 // change will put in the catalog unless its jobs are rolled back.
 func Began(s *metagroup.State, now time.Time, c *catalog.Change, course []metagroup.Record, jobs []uint64) []metagroup.Record {
-	e := audit.Event{Actions: actions(s.Catalog, course), Jobs: jobs}
+	e := audit.Event{Actions: describeActions(s.Catalog, course), Jobs: jobs}
 	if d := c.Drafted; d != nil {
 		e.Statement = d.Text
 		if d.By != nil {
