@@ -75,13 +75,13 @@ func Explain(f *Facts) []rpcclient.Finding {
 		x.dead[n.Name], x.all[n.Name] = n.Liveness == rpcclient.Dead, n.Role == catalog.RoleAll
 	}
 	for i := range f.Nodes {
-		x.node(&f.Nodes[i])
+		x.checkNode(&f.Nodes[i])
 	}
 	for i := range f.Shards {
-		x.shard(&f.Shards[i])
+		x.checkShard(&f.Shards[i])
 	}
-	x.members()
-	x.cluster()
+	x.checkMembers()
+	x.checkCluster()
 	slices.SortStableFunc(x.found, func(a, b rpcclient.Finding) int { return cmp.Compare(b.Severity.Rank(), a.Severity.Rank()) })
 	return x.found
 }
@@ -90,7 +90,7 @@ func (x *finder) add(s rpcclient.Severity, subject, problem, advice string) {
 	x.found = append(x.found, rpcclient.Finding{Severity: s, Subject: subject, Problem: problem, Advice: advice})
 }
 
-func (x *finder) node(n *Node) {
+func (x *finder) checkNode(n *Node) {
 	subject := "node " + n.Name
 	warn := func(problem, advice string) { x.add(rpcclient.SeverityWarning, subject, problem, advice) }
 	if n.State == catalog.Left {
@@ -101,7 +101,7 @@ func (x *finder) node(n *Node) {
 		return
 	}
 	if n.Decommissioning {
-		x.decommissioning(n, subject)
+		x.checkDecommissioning(n, subject)
 	}
 	p := n.Process
 	if n.Liveness == rpcclient.Suspect {
@@ -172,7 +172,7 @@ func (x *finder) deadNode(n *Node, subject string) {
 			what += fmt.Sprintf(", and %d more confirmed that", n.Seen.Confirmations)
 		}
 	}
-	left := x.replicas(n.Name)
+	left := x.countReplicas(n.Name)
 	switch n.Role {
 	case catalog.RoleStorage:
 		if n.Decommissioning && left == 0 {
@@ -206,8 +206,8 @@ func (x *finder) deadNode(n *Node, subject string) {
 	}
 }
 
-// replicas returns the number of replicas on a node, including learners.
-func (x *finder) replicas(node string) (n int) {
+// countReplicas returns the number of replicas on a node, including learners.
+func (x *finder) countReplicas(node string) (n int) {
 	for i := range x.f.Shards {
 		if x.f.Shards[i].On(node) || x.f.Shards[i].Learner == node {
 			n++
@@ -216,8 +216,8 @@ func (x *finder) replicas(node string) (n int) {
 	return n
 }
 
-func (x *finder) decommissioning(n *Node, subject string) {
-	left := x.replicas(n.Name)
+func (x *finder) checkDecommissioning(n *Node, subject string) {
+	left := x.countReplicas(n.Name)
 	if left == 0 {
 		x.add(rpcclient.SeverityNotice, subject, "it is decommissioned and has no replicas",
 			"To stop it, run: nodedb cluster drain "+n.Name+". Docker Compose removes the container with the highest number: lower NODEDB_STORAGE by one and run docker compose up -d.")
@@ -227,7 +227,7 @@ func (x *finder) decommissioning(n *Node, subject string) {
 		"Wait until the replicas have moved. To follow the progress, run: nodedb cluster decommission "+n.Name)
 }
 
-func (x *finder) shard(s *Shard) {
+func (x *finder) checkShard(s *Shard) {
 	subject := fmt.Sprintf("shard %d", s.ID)
 	var dead, mute, slow []string
 	for _, r := range s.Replicas {
@@ -279,7 +279,7 @@ func (x *finder) shard(s *Shard) {
 	}
 }
 
-func (x *finder) members() {
+func (x *finder) checkMembers() {
 	voters, alive, waiting := 0, 0, 0
 	for _, m := range x.f.Members {
 		if !m.Voter && x.all[m.Node] {
@@ -307,7 +307,7 @@ func (x *finder) members() {
 	}
 }
 
-func (x *finder) cluster() {
+func (x *finder) checkCluster() {
 	if len(x.f.Shards) == 0 {
 		joined := 0
 		for i := range x.f.Nodes {
