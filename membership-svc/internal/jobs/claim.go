@@ -19,7 +19,7 @@ import (
 // writers create the entries for their own rows. It can be repeated after a crash, because an entry
 // that already points to the same row is accepted.
 func (e *Engine) claimKeys(ctx context.Context, w *schema.ClaimKeys) error {
-	c, err := e.collection(w.Collection)
+	c, err := e.findCollection(w.Collection)
 	if err != nil {
 		return err
 	}
@@ -52,11 +52,11 @@ func (e *Engine) claimIndex(ctx context.Context, c *catalog.Collection, d *catal
 // claimShard processes the rows of one shard in portions, reading each portion at a fresh timestamp.
 func (c *claimer) claimShard(ctx context.Context, sh catalog.Shard) error {
 	for span := (plan.Span{}); ; {
-		p, err := c.read(ctx, sh, &plan.RangeScan{Source: c.rows.Source, Span: span})
+		p, err := c.readUniqueKeys(ctx, sh, &plan.RangeScan{Source: c.rows.Source, Span: span})
 		if err != nil {
 			return err
 		}
-		again, err := c.claim(ctx, p)
+		again, err := c.sendClaims(ctx, p)
 		for _, row := range again {
 			if err == nil {
 				err = c.claimRow(ctx, sh, row)
@@ -73,11 +73,11 @@ func (c *claimer) claimShard(ctx context.Context, sh catalog.Shard) error {
 // the read and the write.
 func (c *claimer) claimRow(ctx context.Context, sh catalog.Shard, row plan.Owner) error {
 	for {
-		p, err := c.read(ctx, sh, &plan.PointGet{Source: c.rows.Source, Keys: []plan.Key{row.Row()}})
+		p, err := c.readUniqueKeys(ctx, sh, &plan.PointGet{Source: c.rows.Source, Keys: []plan.Key{row.Row()}})
 		if err != nil {
 			return err
 		}
-		if again, err := c.claim(ctx, p); err != nil || len(again) == 0 {
+		if again, err := c.sendClaims(ctx, p); err != nil || len(again) == 0 {
 			return err
 		}
 	}
@@ -91,8 +91,8 @@ type portion struct {
 	last []byte // primary key of the last row
 }
 
-// read executes op at a fresh timestamp and returns the unique keys of the resulting rows.
-func (c *claimer) read(ctx context.Context, sh catalog.Shard, op plan.Op) (p portion, err error) {
+// readUniqueKeys executes op at a fresh timestamp and returns the unique keys of the resulting rows.
+func (c *claimer) readUniqueKeys(ctx context.Context, sh catalog.Shard, op plan.Op) (p portion, err error) {
 	ts, err := c.e.deps.Timestamp(ctx, 0)
 	if err != nil {
 		return p, err
@@ -100,7 +100,7 @@ func (c *claimer) read(ctx context.Context, sh catalog.Shard, op plan.Op) (p por
 	var row index.Row
 	var vals []value.Value
 	ec := &expr.Ctx{Context: ctx}
-	err = c.e.execute(ctx, sh, op, ts, func() { p = portion{at: ts} }, func(b *value.Batch) error {
+	err = c.e.executeOnShard(ctx, sh, op, ts, func() { p = portion{at: ts} }, func(b *value.Batch) error {
 		for i := range b.Len() {
 			vals = b.Row(vals[:0], i)
 			pk := c.rows.key(vals)
@@ -119,9 +119,9 @@ func (c *claimer) read(ctx context.Context, sh catalog.Shard, op plan.Op) (p por
 	return p, err
 }
 
-// claim sends unique keys to the shards that own them, and returns the rows that must be read
+// sendClaims sends unique keys to the shards that own them, and returns the rows that must be read
 // again.
-func (c *claimer) claim(ctx context.Context, p portion) (again []plan.Owner, err error) {
+func (c *claimer) sendClaims(ctx context.Context, p portion) (again []plan.Owner, err error) {
 	keys := p.keys
 	slices.SortFunc(keys, func(a, b plan.OwnedKey) int { return int(a.VShard) - int(b.VShard) })
 	for len(keys) > 0 {
@@ -133,8 +133,8 @@ func (c *claimer) claim(ctx context.Context, p portion) (again []plan.Owner, err
 		for size := 0; n < min(len(keys), insertRows) && size < insertBytes && keys[n].VShard <= sh.Last; n++ {
 			size += len(keys[n].Key) + len(keys[n].To)
 		}
-		op, before := &plan.BackfillKeys{Table: table(c.table), Keys: keys[:n], At: p.at}, len(again)
-		err := c.e.execute(ctx, *sh, op, 0, func() { again = again[:before] }, func(b *value.Batch) error {
+		op, before := &plan.BackfillKeys{Table: planTable(c.table), Keys: keys[:n], At: p.at}, len(again)
+		err := c.e.executeOnShard(ctx, *sh, op, 0, func() { again = again[:before] }, func(b *value.Batch) error {
 			for i := range b.Len() {
 				again = append(again, plan.Owner(b.Cols[0].At(i).Str()))
 			}
@@ -144,7 +144,7 @@ func (c *claimer) claim(ctx context.Context, p portion) (again []plan.Owner, err
 		case err == nil:
 			keys = keys[n:]
 		case errors.Is(err, dberr.UniqueViolation):
-			return nil, duplicates(err)
+			return nil, duplicateKeysError(err)
 		case !errors.Is(err, dberr.ShardMoved): // After a split, retry with the new shards.
 			return nil, err
 		}
@@ -152,8 +152,8 @@ func (c *claimer) claim(ctx context.Context, p portion) (again []plan.Owner, err
 	return again, nil
 }
 
-// duplicates converts a unique violation into the error for a unique index that cannot be built.
-func duplicates(err error) error {
+// duplicateKeysError converts a unique violation into the error for a unique index that cannot be built.
+func duplicateKeysError(err error) error {
 	e, _ := dberr.As(err)
 	found := dberr.New(dberr.UniqueViolation, "could not create unique index %q", e.Constraint).On(e.Schema, e.Table).WithConstraint(e.Constraint)
 	if key, ok := strings.CutSuffix(e.Detail, " already exists."); ok {

@@ -57,11 +57,11 @@ type copier struct {
 // after which the shards reject older versions. Only the leader can publish a version, so a deposed
 // leader can neither truncate the target nor insert into it.
 func (e *Engine) copyRows(ctx context.Context, j *metagroup.Job, w *schema.CopyRows) error {
-	source, err := e.collection(w.Source)
+	source, err := e.findCollection(w.Source)
 	if err != nil {
 		return err
 	}
-	target, err := e.collection(w.Target)
+	target, err := e.findCollection(w.Target)
 	if err != nil {
 		return err
 	}
@@ -76,14 +76,14 @@ func (e *Engine) copyRows(ctx context.Context, j *metagroup.Job, w *schema.CopyR
 		if c.target, err = e.newTargetVersion(ctx, j, w); err != nil {
 			return err
 		}
-		if err := e.truncate(ctx, c.target); err != nil {
+		if err := e.removeAllRows(ctx, c.target); err != nil {
 			return err
 		}
 		if c.ts, err = e.deps.Timestamp(ctx, 0); err != nil {
 			return err
 		}
 		err := c.copyAll(ctx)
-		if err == nil || permanent(err) || ctx.Err() != nil || attempt == copyAttempts {
+		if err == nil || isPermanent(err) || ctx.Err() != nil || attempt == copyAttempts {
 			return err
 		}
 		e.deps.Logger.Info("restarting the table copy", "table", source.Name, "attempt", attempt, "error", err)
@@ -108,12 +108,12 @@ func (e *Engine) newTargetVersion(ctx context.Context, j *metagroup.Job, w *sche
 // order across all shards, so the rows are copied one key range at a time.
 func (c *copier) copyAll(ctx context.Context) error {
 	for c.span = (plan.Span{}); ; c.span = (plan.Span{Lower: c.span.Upper}) {
-		if c.fill.draws() {
+		if c.fill.usesSequences() {
 			keys, err := c.limitSpan(ctx)
 			if err != nil {
 				return err
 			}
-			if err := c.fill.draw(ctx, keys); err != nil {
+			if err := c.fill.allocateSequenceValues(ctx, keys); err != nil {
 				return err
 			}
 		}
@@ -139,7 +139,7 @@ func (c *copier) limitSpan(ctx context.Context) ([]string, error) {
 	var all, ends []string
 	err := c.e.eachShard(ctx, func(ctx context.Context, sh catalog.Shard) error {
 		var keys []string
-		err := c.e.execute(ctx, sh, op, c.ts, func() { keys = nil }, func(b *value.Batch) error {
+		err := c.e.executeOnShard(ctx, sh, op, c.ts, func() { keys = nil }, func(b *value.Batch) error {
 			for i := range b.Len() {
 				keys = append(keys, string(c.source.AppendKey(nil, b.Row(nil, i))))
 			}
@@ -162,10 +162,10 @@ func (c *copier) limitSpan(ctx context.Context) ([]string, error) {
 
 // copyShard copies the rows of one shard, with a bounded number of rows per request.
 func (c *copier) copyShard(ctx context.Context, sh catalog.Shard) error {
-	if err := c.begin(&sh); err != nil {
+	if err := c.recordCopyStart(&sh); err != nil {
 		return err
 	}
-	span, fill := c.span, c.fill.rows(ctx)
+	span, fill := c.span, c.fill.newRowFiller(ctx)
 	var old []value.Value
 	row := make([]value.Value, len(c.kept))
 	for {
@@ -176,7 +176,7 @@ func (c *copier) copyShard(ctx context.Context, sh catalog.Shard) error {
 		// Rows from a failed attempt are already inserted or buffered, and a retry would deliver them
 		// again. The retry therefore fails, and the whole copy starts over.
 		attempts := 0
-		err := c.e.execute(ctx, sh, op, c.ts, func() { attempts++ }, func(b *value.Batch) error {
+		err := c.e.executeOnShard(ctx, sh, op, c.ts, func() { attempts++ }, func(b *value.Batch) error {
 			if attempts > 1 && rows > 0 {
 				return dberr.New(dberr.StatementCompletionUnknown, "the scan of table %q was interrupted", c.source.Name)
 			}
@@ -215,9 +215,9 @@ func (c *copier) copyShard(ctx context.Context, sh catalog.Shard) error {
 	}
 }
 
-// begin records that the copy of a shard has started. It fails if the rows may already have been
+// recordCopyStart records that the copy of a shard has started. It fails if the rows may already have been
 // copied from an ancestor of the shard, before one or more splits. The whole copy then starts over.
-func (c *copier) begin(sh *catalog.Shard) error {
+func (c *copier) recordCopyStart(sh *catalog.Shard) error {
 	c.mu.Lock()
 	defer c.mu.Unlock()
 	for i := range c.begun {
@@ -277,14 +277,14 @@ func (c *copier) flush(ctx context.Context, buf *buffer) error {
 	if len(buf.rows) == 0 {
 		return nil
 	}
-	op := &plan.BatchInsert{Write: plan.Write{Table: table(c.target), Rows: buf.rows}}
+	op := &plan.BatchInsert{Write: plan.Write{Table: planTable(c.target), Rows: buf.rows}}
 	buf.rows, buf.bytes = nil, 0
 	key := c.e.lanes.Take()
 	defer func() { c.e.lanes.Free(key) }()
 	pause, hint := retryDelay{}, ""
 	wait := rpcclient.LeaderWait{Timeout: c.e.deps.LeaderTimeout}
 	for attempt := 0; ; attempt++ {
-		node, err := replica(&buf.shard, hint, attempt)
+		node, err := chooseReplica(&buf.shard, hint, attempt)
 		if err == nil {
 			_, err = c.e.deps.Storage(node).Execute(ctx, &wire.ExecuteRequest{
 				Shard: buf.shard.ID, Epoch: buf.shard.Epoch, Op: op, TimeoutMS: requestTimeoutMS, Idempotency: key, By: wire.Principal{Job: true},
@@ -307,10 +307,10 @@ func (c *copier) flush(ctx context.Context, buf *buffer) error {
 		case err == nil:
 			return nil
 		case errors.Is(err, dberr.UniqueViolation):
-			return c.duplicate(de)
+			return c.duplicateKeyError(de)
 		case ctx.Err() != nil:
 			return context.Cause(ctx)
-		case permanent(err), errors.Is(err, dberr.ShardMoved), errors.Is(err, dberr.SchemaChanged) && c.e.outdated(op.Table):
+		case isPermanent(err), errors.Is(err, dberr.ShardMoved), errors.Is(err, dberr.SchemaChanged) && c.e.isOutdated(op.Table):
 			return err
 		}
 		c.e.reportStall(ctx, wait.Check(buf.shard.ID, err))
@@ -322,8 +322,8 @@ func (c *copier) flush(ctx context.Context, buf *buffer) error {
 	}
 }
 
-// duplicate returns the error that PostgreSQL reports when existing rows violate a new primary key.
-func (c *copier) duplicate(cause *dberr.Error) error {
+// duplicateKeyError returns the error that PostgreSQL reports when existing rows violate a new primary key.
+func (c *copier) duplicateKeyError(cause *dberr.Error) error {
 	err := dberr.New(dberr.UniqueViolation, "could not create unique index %q", c.target.PrimaryKeyName).On(c.source.Schema, c.source.Name)
 	err.Constraint = c.target.PrimaryKeyName
 	if key, ok := strings.CutSuffix(cause.Detail, " already exists."); ok {

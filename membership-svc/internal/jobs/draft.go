@@ -51,7 +51,7 @@ func (e *Engine) updateCancelingJobs(ctx context.Context, edit func(*metagroup.S
 		state, err := e.deps.Group.Update(ctx, func(s *metagroup.State) ([]metagroup.Record, error) {
 			records, err := edit(s)
 			if errors.As(err, &busy) { // The job cannot end during this update.
-				e.run(busy.Job).cancel(&canceledError{catalog.ErrDraftAborted})
+				e.runForJob(busy.Job).cancel(&canceledError{catalog.ErrDraftAborted})
 			}
 			return records, err
 		})

@@ -122,8 +122,8 @@ func (e *Engine) Run(ctx context.Context) error {
 				}
 			}
 			for _, j := range state.JobList() {
-				r := e.run(j.ID)
-				if !e.launch(r) {
+				r := e.runForJob(j.ID)
+				if !e.launchJob(r) {
 					continue
 				}
 				reign := now.ctx
@@ -158,8 +158,8 @@ func newLeaderTerm(ctx context.Context, term uint64) leaderTerm {
 	return r
 }
 
-// run returns the in-memory state of a job, and creates it if necessary.
-func (e *Engine) run(id uint64) *run {
+// runForJob returns the in-memory state of a job, and creates it if necessary.
+func (e *Engine) runForJob(id uint64) *run {
 	e.mu.Lock()
 	defer e.mu.Unlock()
 	r := e.runs[id]
@@ -183,7 +183,7 @@ func (e *Engine) releaseWaiters(state *metagroup.State) {
 	}
 }
 
-func (e *Engine) launch(r *run) bool {
+func (e *Engine) launchJob(r *run) bool {
 	e.mu.Lock()
 	defer e.mu.Unlock()
 	if r.launched {
@@ -226,7 +226,7 @@ func (e *Engine) Change(ctx context.Context, c *catalog.Change) (version uint64,
 			// Register the runs before the entry commits, so that no job can end unobserved.
 			runs = runs[:0]
 			for _, id := range started.Jobs {
-				runs = append(runs, e.run(id))
+				runs = append(runs, e.runForJob(id))
 			}
 			if len(started.Records) == 0 {
 				return nil, nil
@@ -257,7 +257,7 @@ func (e *Engine) Change(ctx context.Context, c *catalog.Change) (version uint64,
 	}
 	version = state.Catalog.Version
 	for _, r := range runs {
-		v, err := e.await(ctx, r)
+		v, err := e.awaitJob(ctx, r)
 		if err != nil {
 			return 0, err
 		}
@@ -297,8 +297,8 @@ func (e *Engine) awaitJobEnd(ctx context.Context, job uint64) error {
 	}
 }
 
-// await waits until a job's change is complete. If ctx is done first, it cancels the job.
-func (e *Engine) await(ctx context.Context, r *run) (uint64, error) {
+// awaitJob waits until a job's change is complete. If ctx is done first, it cancels the job.
+func (e *Engine) awaitJob(ctx context.Context, r *run) (uint64, error) {
 	select {
 	case <-r.complete:
 		return r.version, r.err

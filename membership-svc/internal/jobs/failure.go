@@ -27,9 +27,9 @@ import (
 // jobWork names jobs in the log entries and findings about panics.
 const jobWork = "a schema job"
 
-// fail handles a job whose steps cannot continue because of err. rollingBack is true if those steps are
+// handleFailure handles a job whose steps cannot continue because of err. rollingBack is true if those steps are
 // a rollback. The caller looks at the job again afterwards.
-func (e *Engine) fail(ctx context.Context, r *run, j *metagroup.Job, err error, rollingBack bool) {
+func (e *Engine) handleFailure(ctx context.Context, r *run, j *metagroup.Job, err error, rollingBack bool) {
 	log := e.deps.Logger.With("job", j.ID)
 	panics.Log(log, jobWork, err)
 	if rollingBack || j.Draft != (catalog.DraftID{}) {
@@ -51,7 +51,7 @@ func (e *Engine) fail(ctx context.Context, r *run, j *metagroup.Job, err error, 
 		}
 	}
 	log.Error("schema change is halted", "error", err)
-	e.halt(ctx, r, err)
+	e.haltJob(ctx, r, err)
 }
 
 func (e *Engine) forceRollback(ctx context.Context, id uint64) error {
@@ -72,8 +72,8 @@ func (e *Engine) forceRollback(ctx context.Context, id uint64) error {
 	return err
 }
 
-// halt marks a job as halted, and waits until the job is removed or ctx is done.
-func (e *Engine) halt(ctx context.Context, r *run, cause error) {
+// haltJob marks a job as halted, and waits until the job is removed or ctx is done.
+func (e *Engine) haltJob(ctx context.Context, r *run, cause error) {
 	e.mu.Lock()
 	r.halted, r.lastError = true, cause
 	close(e.halted)

@@ -91,7 +91,7 @@ func TestPanicRollsBackAJob(t *testing.T) {
 			e := w.engine()
 			e.deps.Logger = recorder.Wrap(slog.New(slog.DiscardHandler))
 			e.deps.Now = func() time.Time {
-				if c.rollbackPanics && strings.Contains(string(debug.Stack()), "(*Engine).undo") {
+				if c.rollbackPanics && strings.Contains(string(debug.Stack()), "(*Engine).startRollback") {
 					panic("planted in the rollback")
 				}
 				return time.Now()

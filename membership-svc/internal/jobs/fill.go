@@ -40,21 +40,21 @@ func newFiller(e *Engine, j *metagroup.Job, from, to *wholeRows, w *schema.CopyR
 	added, now := w.Added, time.UnixMicro(j.Created)
 	f := &filler{to: to, now: now, types: e.deps.Group.State().Catalog.SeenBy(j.Draft), sequences: newSequenceAllocator(e)}
 	for i := range added {
-		if err := f.add(&added[i]); err != nil {
+		if err := f.addColumn(&added[i]); err != nil {
 			return nil, dberr.Wrap(err, dberr.InvalidObjectDefinition, "the values of column %q cannot be computed", added[i].Name)
 		}
 	}
 	for _, x := range w.Retyped {
-		if err := f.retype(from, x); err != nil {
+		if err := f.addTypeConversion(from, x); err != nil {
 			return nil, dberr.Wrap(err, dberr.InvalidObjectDefinition, "the values of column %d cannot be computed", x.Column)
 		}
 	}
 	return f, nil
 }
 
-func (f *filler) retype(from *wholeRows, t *catalog.SetType) error {
+func (f *filler) addTypeConversion(from *wholeRows, t *catalog.SetType) error {
 	at := slices.Index(f.to.Columns, t.Column)
-	x, among, err := f.read(t.Using)
+	x, among, err := f.decodeFill(t.Using)
 	if err != nil || at < 0 {
 		return err
 	}
@@ -72,9 +72,9 @@ func (f *filler) retype(from *wholeRows, t *catalog.SetType) error {
 	return err
 }
 
-// read decodes an expression and applies the session settings stored with it. It also returns the
+// decodeFill decodes an expression and applies the session settings stored with it. It also returns the
 // list to which the expression belongs.
-func (f *filler) read(fill *catalog.Fill) (x expr.Expr, among *[]filling, err error) {
+func (f *filler) decodeFill(fill *catalog.Fill) (x expr.Expr, among *[]filling, err error) {
 	if x, _, err = expr.Decode(fill.Bound); err != nil {
 		return nil, nil, err
 	}
@@ -86,7 +86,7 @@ func (f *filler) read(fill *catalog.Fill) (x expr.Expr, among *[]filling, err er
 	return x, among, err
 }
 
-func (f *filler) add(col *catalog.Column) (err error) {
+func (f *filler) addColumn(col *catalog.Column) (err error) {
 	at := slices.Index(f.to.Columns, col.ID)
 	var x expr.Expr
 	among := &f.plain
@@ -108,7 +108,7 @@ func (f *filler) add(col *catalog.Column) (err error) {
 			return slices.Index(f.to.Columns, uint32(id))
 		}), &f.generated
 	case col.Fill != nil:
-		x, among, err = f.read(col.Fill)
+		x, among, err = f.decodeFill(col.Fill)
 	case col.Missing != nil:
 		one := []value.Value{{}}
 		err = value.DecodeTuple(col.Missing, []uint32{1}, []value.Type{col.Type}, one)
@@ -122,18 +122,18 @@ func (f *filler) add(col *catalog.Column) (err error) {
 	return err
 }
 
-func (f *filler) context(ctx context.Context) *expr.Ctx {
+func (f *filler) evalContext(ctx context.Context) *expr.Ctx {
 	return &expr.Ctx{Context: ctx, Env: f.env, Types: f.types, TxnTime: f.now, StmtTime: f.now}
 }
 
-// draws reports whether any column uses a sequence, in which case draw must be called before rows
+// usesSequences reports whether any column uses a sequence, in which case draw must be called before rows
 // are filled.
-func (f *filler) draws() bool { return len(f.drawing) > 0 }
+func (f *filler) usesSequences() bool { return len(f.drawing) > 0 }
 
-// draw evaluates the expressions that use sequences for the rows with the given keys. It discards
+// allocateSequenceValues evaluates the expressions that use sequences for the rows with the given keys. It discards
 // the results of the previous call.
-func (f *filler) draw(ctx context.Context, keys []string) (err error) {
-	c := f.context(ctx)
+func (f *filler) allocateSequenceValues(ctx context.Context, keys []string) (err error) {
+	c := f.evalContext(ctx)
 	c.Sequences, f.drawn = &f.sequences, make(map[string][]value.Value, len(keys))
 	for i, key := range keys {
 		f.sequences.wanted = int64(len(keys) - i)
@@ -148,10 +148,10 @@ func (f *filler) draw(ctx context.Context, keys []string) (err error) {
 	return nil
 }
 
-// rows returns a function that completes a new row, given the old row's key and its position i in
+// newRowFiller returns a function that completes a new row, given the old row's key and its position i in
 // the batch old. The function is for use by one goroutine.
-func (f *filler) rows(ctx context.Context) func(key []byte, old *value.Batch, i int, row []value.Value) error {
-	c := f.context(ctx)
+func (f *filler) newRowFiller(ctx context.Context) func(key []byte, old *value.Batch, i int, row []value.Value) error {
+	c := f.evalContext(ctx)
 	var b value.Batch
 	return func(key []byte, old *value.Batch, i int, row []value.Value) (err error) {
 		for k, v := range f.drawn[string(key)] {

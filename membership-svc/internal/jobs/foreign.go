@@ -15,7 +15,7 @@ import (
 // checkReferences searches one snapshot for rows whose parent row is missing. Concurrent writers
 // already enforce the foreign key.
 func (e *Engine) checkReferences(ctx context.Context, w *schema.CheckReferences) error {
-	c, err := e.collection(w.Collection)
+	c, err := e.findCollection(w.Collection)
 	if err != nil {
 		return err
 	}
@@ -24,7 +24,7 @@ func (e *Engine) checkReferences(ctx context.Context, w *schema.CheckReferences)
 		return dberr.New(dberr.Internal, "foreign key %d of table %q is gone while it is checked", w.Key, c.Name)
 	}
 	k := &c.ForeignKeys[at]
-	parent, err := e.collection(k.Parent)
+	parent, err := e.findCollection(k.Parent)
 	if err != nil {
 		return err
 	}
@@ -40,7 +40,7 @@ func (e *Engine) checkReferences(ctx context.Context, w *schema.CheckReferences)
 			keys := map[string]plan.Key{}
 			var last []byte
 			rows := 0
-			err := e.execute(ctx, sh, &plan.RangeScan{Source: src, Span: span}, ts, func() { clear(keys); last, rows = nil, 0 }, func(b *value.Batch) error {
+			err := e.executeOnShard(ctx, sh, &plan.RangeScan{Source: src, Span: span}, ts, func() { clear(keys); last, rows = nil, 0 }, func(b *value.Batch) error {
 				var row []value.Value
 				for i := range b.Len() {
 					row = b.Row(row[:0], i)
@@ -91,11 +91,11 @@ func (e *Engine) parentsAt(ctx context.Context, r catalog.Reference, parent *cat
 		var op plan.Op = &plan.PointGet{Source: plan.SourceOf(parent, parent.PrimaryKey), Keys: here}
 		keyOf := func(row []value.Value) string { return string(parent.AppendKey(nil, row)) }
 		if r.Key.Index != 0 {
-			op = &plan.Owners{Table: table(parent), Index: r.Key.Index, Keys: here}
+			op = &plan.Owners{Table: planTable(parent), Index: r.Key.Index, Keys: here}
 			keyOf = func(row []value.Value) string { return strings.Clone(row[0].Str()) }
 		}
 		found := map[string]bool{}
-		err := e.execute(ctx, sh, op, ts, func() { clear(found) }, func(b *value.Batch) error {
+		err := e.executeOnShard(ctx, sh, op, ts, func() { clear(found) }, func(b *value.Batch) error {
 			for i := range b.Len() {
 				found[keyOf(b.Row(nil, i))] = true
 			}

@@ -24,7 +24,7 @@ func (e *Engine) List(s *metagroup.State) []rpcclient.SchemaJob {
 		}
 		if steps, err := stepsOf(j); err == nil {
 			job.Step = fmt.Sprintf("%s (%d of %d)", steps[j.Step-1].Name, j.Step, len(steps))
-			job.Cancelable = reversible(j, &steps[j.Step-1])
+			job.Cancelable = canRollBack(j, &steps[j.Step-1])
 		}
 		if j.Undo {
 			job.State = "rolling back"
@@ -82,10 +82,10 @@ func (e *Engine) Cancel(ctx context.Context, id uint64) error {
 		switch {
 		case err != nil || j.Undo:
 			return nil, err
-		case !reversible(j, &steps[j.Step-1]):
+		case !canRollBack(j, &steps[j.Step-1]):
 			return nil, errIrreversible(id)
 		}
-		canceled = e.run(id)
+		canceled = e.runForJob(id)
 		canceled.cancel(&canceledError{errCanceledByOperator})
 		return nil, nil
 	})

@@ -18,7 +18,7 @@ type wholeRows struct {
 }
 
 func rowsOf(c *catalog.Collection) wholeRows {
-	r := wholeRows{Source: plan.Source{Table: table(c), Limit: rowsAtOnce}, of: c}
+	r := wholeRows{Source: plan.Source{Table: planTable(c), Limit: rowsAtOnce}, of: c}
 	if c.HiddenKey {
 		r.Columns, r.Types, r.first = []uint32{catalog.RowID}, []value.Type{c.KeyType(catalog.RowID)}, 1
 	}

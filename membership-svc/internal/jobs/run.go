@@ -63,7 +63,7 @@ func (e *Engine) runJob(ctx context.Context, r *run) {
 		}
 		steps, err := stepsOf(j)
 		if err != nil {
-			e.fail(ctx, r, j, err, j.Undo)
+			e.handleFailure(ctx, r, j, err, j.Undo)
 			pause.wait(ctx)
 			continue
 		}
@@ -79,20 +79,20 @@ func (e *Engine) runJob(ctx context.Context, r *run) {
 			return
 		case worked && !panics.Is(err):
 			log.Warn("could not advance the schema change; retrying", "step", step.Name, "error", err)
-		case reversible(j, step) && (permanent(err) || isCanceled(err)):
+		case canRollBack(j, step) && (isPermanent(err) || isCanceled(err)):
 			log.Info("rolling back the schema change", "step", step.Name, "error", err)
 			r.failure = err
-			if err = e.undo(ctx, j, err); err == nil {
+			if err = e.startRollback(ctx, j, err); err == nil {
 				continue
 			}
 			if panics.Is(err) {
-				e.fail(ctx, r, j, err, true)
+				e.handleFailure(ctx, r, j, err, true)
 			} else {
 				r.failure = nil // The step runs again, and may succeed.
 				log.Warn("could not roll back the schema change; retrying", "error", err)
 			}
 		case panics.Is(err):
-			e.fail(ctx, r, j, err, j.Undo)
+			e.handleFailure(ctx, r, j, err, j.Undo)
 		default:
 			log.Warn("schema change step failed; retrying", "step", step.Name, "error", err)
 		}
@@ -110,8 +110,8 @@ func stepsOf(j *metagroup.Job) (steps []schema.Step, err error) {
 	return steps, err
 }
 
-// reversible reports whether a job that is at the given step can still begin a rollback.
-func reversible(j *metagroup.Job, step *schema.Step) bool { return !step.Final && !j.Undo }
+// canRollBack reports whether a job that is at the given step can still begin a rollback.
+func canRollBack(j *metagroup.Job, step *schema.Step) bool { return !step.Final && !j.Undo }
 
 // runStep executes the current step of a job and publishes the next one. The result worked is true if
 // at most the publishing has failed.
@@ -124,7 +124,7 @@ func (e *Engine) runStep(ctx context.Context, r *run, j *metagroup.Job, steps []
 	if step.Complete {
 		r.deliverResult(e.deps.Group.State().Catalog.Version, r.rollbackCause(j))
 	}
-	return true, e.advance(ctx, j, steps)
+	return true, e.publishNextStep(ctx, j, steps)
 }
 
 // rollbackCause returns the error that caused a job's rollback, or nil if it is not being rolled
@@ -139,7 +139,7 @@ func (r *run) rollbackCause(j *metagroup.Job) error {
 // executeStep raises the minimum schema versions that a step requires, and then does the step's work. A
 // cancellation interrupts it only while the job is reversible.
 func (e *Engine) executeStep(ctx context.Context, r *run, j *metagroup.Job, step *schema.Step) error {
-	if reversible(j, step) {
+	if canRollBack(j, step) {
 		var cancel context.CancelCauseFunc
 		ctx, cancel = context.WithCancelCause(ctx)
 		defer cancel(nil)
@@ -157,7 +157,7 @@ func (e *Engine) executeStep(ctx context.Context, r *run, j *metagroup.Job, step
 	err := e.raiseFloors(ctx, step.RaiseMinVersion)
 	for _, w := range step.Work {
 		if err == nil {
-			err = e.work(ctx, j, w)
+			err = e.executeWork(ctx, j, w)
 		}
 	}
 	if cause := context.Cause(ctx); err != nil && isCanceled(cause) {
@@ -166,9 +166,9 @@ func (e *Engine) executeStep(ctx context.Context, r *run, j *metagroup.Job, step
 	return err
 }
 
-// advance publishes the job's next step, or ends the job after its last one. If the next step is
+// publishNextStep publishes the job's next step, or ends the job after its last one. If the next step is
 // the last and consists only of records, the same entry also ends the job.
-func (e *Engine) advance(ctx context.Context, j *metagroup.Job, steps []schema.Step) error {
+func (e *Engine) publishNextStep(ctx context.Context, j *metagroup.Job, steps []schema.Step) error {
 	var ts uint64
 	if j.Step < len(steps) && steps[j.Step].PublishAt != nil {
 		var err error
@@ -200,8 +200,8 @@ func (e *Engine) advance(ctx context.Context, j *metagroup.Job, steps []schema.S
 	return err
 }
 
-// undo starts the rollback of a job by publishing the first rollback step.
-func (e *Engine) undo(ctx context.Context, j *metagroup.Job, cause error) error {
+// startRollback starts the rollback of a job by publishing the first rollback step.
+func (e *Engine) startRollback(ctx context.Context, j *metagroup.Job, cause error) error {
 	_, err := e.deps.Group.Update(ctx, func(s *metagroup.State) ([]metagroup.Record, error) {
 		now := s.Jobs[j.ID]
 		if now == nil || now.Undo || now.Step != j.Step {
@@ -238,8 +238,8 @@ func (e *Engine) saveProgress(ctx context.Context, j *metagroup.Job, shard uint3
 	return err
 }
 
-// permanent reports whether a retry cannot be expected to fix err.
-func permanent(err error) bool {
+// isPermanent reports whether a retry cannot be expected to fix err.
+func isPermanent(err error) bool {
 	c := dberr.CodeOf(err)
 	return c.Info().Safety == dberr.Final || c == dberr.DiskFull || c == dberr.OutOfMemory || c == dberr.SnapshotTooOld
 }

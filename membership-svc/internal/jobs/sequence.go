@@ -30,7 +30,7 @@ func newSequenceAllocator(e *Engine) sequenceAllocator {
 func (d *sequenceAllocator) Next(ctx context.Context, oid uint32) (v int64, err error) {
 	r := d.left[oid]
 	for pause := (retryDelay{}); r.Count == 0; {
-		if r, err = d.draw(ctx, catalog.ID(oid)); errors.Is(err, dberr.ShardMoved) || errors.Is(err, dberr.SchemaChanged) {
+		if r, err = d.allocateRange(ctx, catalog.ID(oid)); errors.Is(err, dberr.ShardMoved) || errors.Is(err, dberr.SchemaChanged) {
 			pause.wait(ctx)
 		} else if err != nil {
 			return 0, err
@@ -41,7 +41,7 @@ func (d *sequenceAllocator) Next(ctx context.Context, oid uint32) (v int64, err 
 	return v, nil
 }
 
-func (d *sequenceAllocator) draw(ctx context.Context, id catalog.ID) (r sequence.Range, err error) {
+func (d *sequenceAllocator) allocateRange(ctx context.Context, id catalog.ID) (r sequence.Range, err error) {
 	s := d.e.deps.Group.State().Catalog
 	c, sh := s.Collection(id), s.ShardOf(plan.SequenceVShard(id))
 	switch {
@@ -52,7 +52,7 @@ func (d *sequenceAllocator) draw(ctx context.Context, id catalog.ID) (r sequence
 	case sh == nil:
 		return r, dberr.New(dberr.NoLeader, "there is no shard map yet")
 	}
-	err = d.e.execute(ctx, *sh, &plan.DrawValues{Table: table(c), Count: d.wanted}, 0, nil, func(b *value.Batch) error {
+	err = d.e.executeOnShard(ctx, *sh, &plan.DrawValues{Table: planTable(c), Count: d.wanted}, 0, nil, func(b *value.Batch) error {
 		if b.Len() > 0 {
 			row := b.Row(nil, 0)
 			r = sequence.Range{First: row[0].Int(), Step: row[1].Int(), Count: row[2].Int()}

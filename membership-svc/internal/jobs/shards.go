@@ -42,7 +42,7 @@ func (e *Engine) eachShard(ctx context.Context, f func(ctx context.Context, sh c
 		}
 		err := runOnShards(ctx, todo, func(ctx context.Context, sh catalog.Shard) error {
 			err := f(ctx, sh)
-			if errors.Is(err, dberr.ShardMoved) && e.shard(sh.ID) == nil {
+			if errors.Is(err, dberr.ShardMoved) && e.findShard(sh.ID) == nil {
 				return nil // The next round visits the shards that replaced it.
 			}
 			return err
@@ -86,10 +86,10 @@ func runOnShards(ctx context.Context, shards []catalog.Shard, f func(context.Con
 	return first
 }
 
-// execute runs an idempotent operation on a shard's leader and retries transient errors. It passes
+// executeOnShard runs an idempotent operation on a shard's leader and retries transient errors. It passes
 // the results to rows. Each attempt delivers them from the start, so execute calls again before
 // every attempt. It returns an error from rows or a permanent error without retrying.
-func (e *Engine) execute(ctx context.Context, sh catalog.Shard, op plan.Op, readTS uint64, again func(), rows func(*value.Batch) error) error {
+func (e *Engine) executeOnShard(ctx context.Context, sh catalog.Shard, op plan.Op, readTS uint64, again func(), rows func(*value.Batch) error) error {
 	_, err := e.executeWithReply(ctx, sh, op, readTS, again, rows)
 	return err
 }
@@ -108,7 +108,7 @@ func (e *Engine) executeWithReply(ctx context.Context, sh catalog.Shard, op plan
 		return refused
 	}
 	for attempt := 0; ; attempt++ {
-		node, err := replica(&sh, hint, attempt)
+		node, err := chooseReplica(&sh, hint, attempt)
 		if err == nil {
 			if again != nil {
 				again()
@@ -130,7 +130,7 @@ func (e *Engine) executeWithReply(ctx context.Context, sh catalog.Shard, op plan
 		if txn.Statement > 0 && errors.Is(err, dberr.SerializationFailure) { // The shard has lost the transaction.
 			return nil, &canceledError{err}
 		}
-		if permanent(err) || errors.Is(err, dberr.SchemaChanged) && e.outdated(op.About().Table) {
+		if isPermanent(err) || errors.Is(err, dberr.SchemaChanged) && e.isOutdated(op.About().Table) {
 			return nil, err
 		}
 		e.reportStall(ctx, wait.Check(sh.ID, err))
@@ -138,7 +138,7 @@ func (e *Engine) executeWithReply(ctx context.Context, sh catalog.Shard, op plan
 		if de, ok := dberr.As(err); ok && de.Code == dberr.NotLeader {
 			hint = de.Leader
 		}
-		now := e.shard(sh.ID)
+		now := e.findShard(sh.ID)
 		if now == nil {
 			return nil, dberr.Wrap(err, dberr.ShardMoved, "shard %d was split", sh.ID)
 		}
@@ -165,17 +165,17 @@ func (e *Engine) reportStall(ctx context.Context, timeout error) {
 	}
 }
 
-// outdated reports whether a collection has changed since an operation was built. The job of
+// isOutdated reports whether a collection has changed since an operation was built. The job of
 // another collection can cause that, for example by altering a sequence or replacing a parent
 // table.
-func (e *Engine) outdated(t plan.Table) bool {
+func (e *Engine) isOutdated(t plan.Table) bool {
 	c := e.deps.Group.State().Catalog.Collection(t.ID)
 	return t.ID != 0 && (c == nil || c.Version > t.Version)
 }
 
-// replica chooses the node for a request: the leader hint if there is one, otherwise each replica
+// chooseReplica chooses the node for a request: the leader hint if there is one, otherwise each replica
 // in turn.
-func replica(sh *catalog.Shard, hint string, attempt int) (string, error) {
+func chooseReplica(sh *catalog.Shard, hint string, attempt int) (string, error) {
 	if hint != "" {
 		return hint, nil
 	}
@@ -185,7 +185,7 @@ func replica(sh *catalog.Shard, hint string, attempt int) (string, error) {
 	return sh.Replicas[attempt%len(sh.Replicas)], nil
 }
 
-func (e *Engine) shard(id uint32) *catalog.Shard {
+func (e *Engine) findShard(id uint32) *catalog.Shard {
 	for _, sh := range e.deps.Group.State().Catalog.Shards() {
 		if sh.ID == id {
 			return &sh
@@ -207,7 +207,7 @@ func (e *Engine) raiseFloors(ctx context.Context, ids []catalog.ID) error {
 		}
 		op := &plan.Floor{Collection: id, Version: c.Version}
 		if err := e.eachShard(ctx, func(ctx context.Context, sh catalog.Shard) error {
-			return e.execute(ctx, sh, op, 0, nil, nil)
+			return e.executeOnShard(ctx, sh, op, 0, nil, nil)
 		}); err != nil {
 			return fmt.Errorf("raise the minimum schema version of %q to %d: %w", c.Name, c.Version, err)
 		}

@@ -13,12 +13,12 @@ import (
 	"nodedb.internal/services/sql/value"
 )
 
-// work executes one work item of a step. Removing the rows of a collection that no longer exists
+// executeWork executes one work item of a step. Removing the rows of a collection that no longer exists
 // does nothing.
-func (e *Engine) work(ctx context.Context, j *metagroup.Job, w schema.Work) error {
+func (e *Engine) executeWork(ctx context.Context, j *metagroup.Job, w schema.Work) error {
 	switch w := w.(type) {
 	case *schema.Backfill:
-		return e.backfill(ctx, j, w)
+		return e.backfillIndex(ctx, j, w)
 	case *schema.CheckRows:
 		return e.checkRows(ctx, w)
 	case *schema.RemoveRows:
@@ -28,7 +28,7 @@ func (e *Engine) work(ctx context.Context, j *metagroup.Job, w schema.Work) erro
 			return err
 		}
 		return e.eachShard(ctx, func(ctx context.Context, sh catalog.Shard) error {
-			return e.execute(ctx, sh, &plan.DropIndex{Collection: w.Collection, Index: w.Index}, 0, nil, nil)
+			return e.executeOnShard(ctx, sh, &plan.DropIndex{Collection: w.Collection, Index: w.Index}, 0, nil, nil)
 		})
 	case *schema.CheckReferences:
 		return e.checkReferences(ctx, w)
@@ -42,14 +42,14 @@ func (e *Engine) work(ctx context.Context, j *metagroup.Job, w schema.Work) erro
 	return dberr.New(dberr.Internal, "unknown kind of schema job work %T", w)
 }
 
-func (e *Engine) collection(id catalog.ID) (*catalog.Collection, error) {
+func (e *Engine) findCollection(id catalog.ID) (*catalog.Collection, error) {
 	if c := e.deps.Group.State().Catalog.Collection(id); c != nil {
 		return c, nil
 	}
 	return nil, dberr.New(dberr.Internal, "collection %d is gone while a schema change works on it", id)
 }
 
-func table(c *catalog.Collection) plan.Table { return plan.Table{ID: c.ID, Version: c.Version} }
+func planTable(c *catalog.Collection) plan.Table { return plan.Table{ID: c.ID, Version: c.Version} }
 
 func (e *Engine) removeRows(ctx context.Context, id catalog.ID) error {
 	c := e.deps.Group.State().Catalog.Collection(id)
@@ -61,7 +61,7 @@ func (e *Engine) removeRows(ctx context.Context, id catalog.ID) error {
 			return err
 		}
 	}
-	return e.truncate(ctx, c)
+	return e.removeAllRows(ctx, c)
 }
 
 // dropKeys removes the unique-key entries of an index. keys is 0 if the index has none.
@@ -70,7 +70,7 @@ func (e *Engine) dropKeys(ctx context.Context, keys catalog.ID) error {
 		return nil
 	}
 	return e.eachShard(ctx, func(ctx context.Context, sh catalog.Shard) error {
-		return e.execute(ctx, sh, &plan.DropKeys{Keys: keys}, 0, nil, nil)
+		return e.executeOnShard(ctx, sh, &plan.DropKeys{Keys: keys}, 0, nil, nil)
 	})
 }
 
@@ -86,16 +86,16 @@ func (e *Engine) restartSequences(ctx context.Context, w *schema.RestartSequence
 		if sh == nil {
 			return dberr.New(dberr.NoLeader, "there is no shard map yet")
 		}
-		if err := e.execute(ctx, *sh, &plan.SetSequence{Table: table(c), Last: c.Sequence.Start, Gateway: w.Gateway}, 0, nil, nil); err != nil {
+		if err := e.executeOnShard(ctx, *sh, &plan.SetSequence{Table: planTable(c), Last: c.Sequence.Start, Gateway: w.Gateway}, 0, nil, nil); err != nil {
 			return err
 		}
 	}
 	return nil
 }
 
-func (e *Engine) truncate(ctx context.Context, c *catalog.Collection) error {
+func (e *Engine) removeAllRows(ctx context.Context, c *catalog.Collection) error {
 	return e.eachShard(ctx, func(ctx context.Context, sh catalog.Shard) error {
-		return e.execute(ctx, sh, &plan.Truncate{Table: table(c)}, 0, nil, nil)
+		return e.executeOnShard(ctx, sh, &plan.Truncate{Table: planTable(c)}, 0, nil, nil)
 	})
 }
 
@@ -106,11 +106,11 @@ const (
 	keepEvery    = 64
 )
 
-// backfill builds index entries for the rows of every shard. It fetches its read timestamp after
+// backfillIndex builds index entries for the rows of every shard. It fetches its read timestamp after
 // the minimum schema version was raised, so every transaction that prepared with an older version
 // is either decided or waited for.
-func (e *Engine) backfill(ctx context.Context, j *metagroup.Job, w *schema.Backfill) error {
-	c, err := e.collection(w.Collection)
+func (e *Engine) backfillIndex(ctx context.Context, j *metagroup.Job, w *schema.Backfill) error {
+	c, err := e.findCollection(w.Collection)
 	if err != nil {
 		return err
 	}
@@ -124,7 +124,7 @@ func (e *Engine) backfill(ctx context.Context, j *metagroup.Job, w *schema.Backf
 			var last []byte
 			var seen int64
 			rows := 0
-			err := e.execute(ctx, sh, &plan.BackfillIndex{Table: table(c), Index: w.Index, After: p.After, Rows: backfillRows}, ts,
+			err := e.executeOnShard(ctx, sh, &plan.BackfillIndex{Table: planTable(c), Index: w.Index, After: p.After, Rows: backfillRows}, ts,
 				func() { rows = 0 },
 				func(b *value.Batch) error {
 					if len(b.Cols) < 2 {
@@ -166,7 +166,7 @@ func (e *Engine) backfill(ctx context.Context, j *metagroup.Job, w *schema.Backf
 // checkRows searches for existing rows that violate constraints which writers already enforce. Like
 // backfill, it fetches its read timestamp after the minimum schema version was raised.
 func (e *Engine) checkRows(ctx context.Context, w *schema.CheckRows) error {
-	c, err := e.collection(w.Collection)
+	c, err := e.findCollection(w.Collection)
 	if err != nil {
 		return err
 	}
@@ -188,7 +188,7 @@ func (e *Engine) checkRows(ctx context.Context, w *schema.CheckRows) error {
 		}
 	}
 	for _, id := range w.Checks {
-		k := check(c, id)
+		k := findCheck(c, id)
 		if k == nil {
 			return dberr.New(dberr.UndefinedColumn, "a new check constraint of relation %q refers to a dropped column", c.Name)
 		}
@@ -220,7 +220,7 @@ func nullsIn(c *catalog.Collection, col *catalog.Column) error {
 	return err
 }
 
-func check(c *catalog.Collection, id catalog.ID) *catalog.Check {
+func findCheck(c *catalog.Collection, id catalog.ID) *catalog.Check {
 	for i := range c.Checks {
 		if c.Checks[i].ID == id {
 			return &c.Checks[i]
@@ -237,7 +237,7 @@ func conditionSource(c *catalog.Collection, cond expr.Expr) (plan.Source, error)
 		used[id] = true
 	}
 	expr.Columns(cond, func(col *expr.Column) { used[uint32(col.Index)] = true })
-	src := plan.Source{Table: table(c)}
+	src := plan.Source{Table: planTable(c)}
 	place := map[int]int{}
 	add := func(id uint32, t value.Type) {
 		place[int(id)] = len(src.Columns)
@@ -276,7 +276,7 @@ func (e *Engine) anyRow(ctx context.Context, c *catalog.Collection, cond expr.Ex
 		for {
 			var last []byte
 			rows, found := 0, false
-			err := e.execute(ctx, sh, &plan.RangeScan{Source: src, Span: span}, ts, func() { rows, found = 0, false }, func(b *value.Batch) error {
+			err := e.executeOnShard(ctx, sh, &plan.RangeScan{Source: src, Span: span}, ts, func() { rows, found = 0, false }, func(b *value.Batch) error {
 				for i := range b.Len() {
 					found = found || b.Cols[len(c.PrimaryKey)].At(i).IsTrue()
 				}
