@@ -115,7 +115,7 @@ func DecodeEntry(b []byte) (*Entry, error) {
 		err = json.Unmarshal(b, &e)
 	}
 	if err == nil {
-		err = resolve(e.Records)
+		err = decodeOwnRecords(e.Records)
 	}
 	if err != nil {
 		return nil, dberr.Wrap(err, dberr.DataCorrupted, "catalog entry cannot be read")

@@ -58,12 +58,12 @@ func Open(dir string, fatal func(error)) (*FSM, error) {
 	f := &FSM{store: s, fatal: fatal}
 	index, term, err := s.position(context.Background())
 	if err != nil {
-		abandon(s.db)
+		closeCorruptFile(s.db)
 		return nil, err
 	}
 	f.applied = version{state, index, term}
 	f.stored = f.applied
-	f.publish(state)
+	f.publishState(state)
 	return f, nil
 }
 
@@ -84,7 +84,7 @@ func (f *FSM) Watch() (*State, <-chan struct{}) {
 	return p.state, p.next
 }
 
-func (f *FSM) publish(s *State) {
+func (f *FSM) publishState(s *State) {
 	old := f.state.Swap(&published{state: s, next: make(chan struct{})})
 	if old != nil {
 		close(old.next)
@@ -102,7 +102,7 @@ func (f *FSM) ApplyBatch(entries []*raft.Log) []any {
 		return answers
 	}
 	if f.broken != nil {
-		return fill(answers, f.broken)
+		return fillWithError(answers, f.broken)
 	}
 	last, before := entries[len(entries)-1], f.State()
 	state := before
@@ -110,11 +110,11 @@ func (f *FSM) ApplyBatch(entries []*raft.Log) []any {
 		if l.Index <= f.applied.index || l.Type != raft.LogCommand {
 			continue
 		}
-		e, err := f.decode(l.Data)
+		e, err := f.decodeEntry(l.Data)
 		if err != nil {
-			return fill(answers, f.fail(fmt.Errorf("entry %d: %w", l.Index, err)))
+			return fillWithError(answers, f.fail(fmt.Errorf("entry %d: %w", l.Index, err)))
 		}
-		next, err := state.with(e)
+		next, err := state.withEntry(e)
 		if err != nil {
 			answers[i] = err
 			continue
@@ -123,12 +123,12 @@ func (f *FSM) ApplyBatch(entries []*raft.Log) []any {
 		answers[i] = state
 	}
 	next := version{state, last.Index, last.Term}
-	if err := f.save(next); f.broken != nil {
-		return fill(answers, err)
+	if err := f.saveVersion(next); f.broken != nil {
+		return fillWithError(answers, err)
 	}
 	f.applied = next
 	if state != before {
-		f.publish(state)
+		f.publishState(state)
 	}
 	return answers
 }
@@ -139,20 +139,20 @@ type proposal struct {
 	entry *Entry
 }
 
-func (f *FSM) decode(data []byte) (*Entry, error) {
+func (f *FSM) decodeEntry(data []byte) (*Entry, error) {
 	if p := f.proposed.Load(); p != nil && bytes.Equal(p.data, data) && f.proposed.CompareAndSwap(p, nil) {
 		return p.entry, nil
 	}
 	return DecodeEntry(data)
 }
 
-// save writes version v to the file. If the disk is full, the file is unchanged and the error is
+// saveVersion writes version v to the file. If the disk is full, the file is unchanged and the error is
 // DiskFull. Any other error is fatal. The caller holds mu.
-func (f *FSM) save(v version) error {
+func (f *FSM) saveVersion(v version) error {
 	if f.broken != nil {
 		return f.broken
 	}
-	switch err := f.store.write(v.index, v.term, f.stored.state, v.state); {
+	switch err := f.store.writeChanges(v.index, v.term, f.stored.state, v.state); {
 	case isDiskFull(err):
 		return dberr.Wrap(err, dberr.DiskFull, "not enough disk space to write catalog file %s", f.store.path)
 	case err != nil:
@@ -169,7 +169,7 @@ func (f *FSM) fail(err error) error {
 	return err
 }
 
-func fill(answers []any, err error) []any {
+func fillWithError(answers []any, err error) []any {
 	for i := range answers {
 		answers[i] = err
 	}
@@ -182,7 +182,7 @@ func (f *FSM) Persisted(ctx context.Context) (index, term uint64, err error) {
 	f.mu.Lock()
 	defer f.mu.Unlock()
 	if f.applied != f.stored {
-		if err := f.save(f.applied); err != nil {
+		if err := f.saveVersion(f.applied); err != nil {
 			return 0, 0, err
 		}
 	}
@@ -198,7 +198,7 @@ func (f *FSM) Stream(_ context.Context, after uint64) (raftgroup.State, error) {
 	if index < after {
 		return raftgroup.State{}, dberr.New(dberr.NoLeader, "the catalog has applied entry %d, but not yet entry %d", index, after)
 	}
-	b, err := s.append(nil, index, term)
+	b, err := s.appendImage(nil, index, term)
 	if err != nil {
 		return raftgroup.State{}, err
 	}
@@ -223,19 +223,19 @@ func (f *FSM) Restore(r io.Reader) error {
 			return err
 		}
 	}
-	s, err := restore(m.totals, m.Records)
+	s, err := restoreState(m.totals, m.Records)
 	if err != nil {
 		return err
 	}
 	f.mu.Lock()
 	defer f.mu.Unlock()
-	if err := f.store.replace(m.Index, m.Term, s); isDiskFull(err) {
+	if err := f.store.replaceState(m.Index, m.Term, s); isDiskFull(err) {
 		return dberr.Wrap(err, dberr.DiskFull, "not enough disk space to write catalog file %s", f.store.path)
 	} else if err != nil {
 		return dberr.Wrap(err, dberr.IOError, "write catalog file %s", f.store.path)
 	}
 	f.applied = version{s, m.Index, m.Term}
 	f.stored, f.broken = f.applied, nil
-	f.publish(s)
+	f.publishState(s)
 	return nil
 }

@@ -127,11 +127,11 @@ func TestReplicasAgree(t *testing.T) {
 		}
 		f := mustOpen(rt, dir)
 		defer func() { f.Close() }()
-		want := empty()
+		want := emptyState()
 		var logs []*hraft.Log
 		for i := range rapid.IntRange(1, 12).Draw(rt, "entries") {
 			e := drawEntry(rt, want)
-			if next, err := want.with(e); err == nil {
+			if next, err := want.withEntry(e); err == nil {
 				want = next
 			}
 			logs = append(logs, logOf(rt, uint64(i+1), e))
@@ -245,7 +245,7 @@ func TestEveryKindIsKept(t *testing.T) {
 		}
 		again := mustOpen(t, x.dir)
 		defer again.Close()
-		if got := changes(nil, again.State()); !reflect.DeepEqual(got, samples) {
+		if got := diffStates(nil, again.State()); !reflect.DeepEqual(got, samples) {
 			t.Errorf("%s: got  %+v\nwant %+v", what, got, samples)
 		}
 	}
@@ -270,7 +270,7 @@ func TestAnEntryOverAnotherStateDoesNothing(t *testing.T) {
 }
 
 func TestOnlyWhatServicesSeeRaisesTheCatalogsVersion(t *testing.T) {
-	s := empty()
+	s := emptyState()
 	for _, c := range []struct {
 		r    Record
 		want uint64
@@ -280,7 +280,7 @@ func TestOnlyWhatServicesSeeRaisesTheCatalogsVersion(t *testing.T) {
 		{Jobs.Put(&Job{ID: 1}), 2},
 		{catalog.Settings.Put(&catalog.Setting{Name: "a", Value: "b"}), 3},
 	} {
-		next, err := s.with(&Entry{Expect: s.Revision, Records: []Record{c.r}})
+		next, err := s.withEntry(&Entry{Expect: s.Revision, Records: []Record{c.r}})
 		if err != nil {
 			t.Fatal(err)
 		}
@@ -402,27 +402,27 @@ func TestVerifyFindsADifference(t *testing.T) {
 	}
 	other := *f.State()
 	other.Catalog = catalog.Edit(other.Catalog).PutNode(&catalog.Node{Name: "b"}).Snapshot(other.Catalog.Version)
-	f.publish(&other)
+	f.publishState(&other)
 	if err := f.Verify(); !errors.Is(err, dberr.DataCorrupted) {
 		t.Errorf("another node: got %v", err)
 	}
 	other = *f.State()
 	other.Revision++
-	f.publish(&other)
+	f.publishState(&other)
 	if err := f.Verify(); !errors.Is(err, dberr.DataCorrupted) {
 		t.Errorf("another revision: got %v", err)
 	}
 }
 
 func TestRecordsCannotSwapPlaces(t *testing.T) {
-	v := seal(recordBucket, []byte("a"), []byte("{}"))
-	if _, err := open(recordBucket, []byte("a"), v); err != nil {
+	v := sealValue(recordBucket, []byte("a"), []byte("{}"))
+	if _, err := unsealValue(recordBucket, []byte("a"), v); err != nil {
 		t.Error(err)
 	}
-	if _, err := open(recordBucket, []byte("b"), v); err == nil {
+	if _, err := unsealValue(recordBucket, []byte("b"), v); err == nil {
 		t.Error("a record is accepted under another key")
 	}
-	if _, err := open(metaBucket, []byte("a"), v); err == nil {
+	if _, err := unsealValue(metaBucket, []byte("a"), v); err == nil {
 		t.Error("a record is accepted in another bucket")
 	}
 }
@@ -451,7 +451,7 @@ func FuzzDecodeEntry(f *testing.F) {
 			return
 		}
 		e.Expect = 0
-		s, err := empty().with(e)
+		s, err := emptyState().withEntry(e)
 		if err != nil {
 			t.Fatal(err)
 		}

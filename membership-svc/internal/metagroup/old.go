@@ -28,7 +28,7 @@ func (e *Entry) readOld(b []byte) error {
 	}
 	*e = Entry{Format: 1, Expect: old.Expect, Time: old.Time, Bound: old.Bound}
 	for i := range old.Records {
-		r, err := old.Records[i].record()
+		r, err := old.Records[i].toRecord()
 		if err != nil {
 			return err
 		}
@@ -53,7 +53,7 @@ type oldRecord struct {
 	Cluster        *Cluster            `json:"cluster"`
 }
 
-func (o *oldRecord) record() (r Record, err error) {
+func (o *oldRecord) toRecord() (r Record, err error) {
 	switch {
 	case o.Collection != nil:
 		r = catalog.Collections.Put(o.Collection)
@@ -106,7 +106,7 @@ func oldImage(b []byte) (*image, error) {
 	for i := range old.Jobs {
 		s.Jobs[old.Jobs[i].ID] = &old.Jobs[i]
 	}
-	return &image{1, s.totals(old.Index, old.Term), changes(nil, s)}, nil
+	return &image{1, s.totals(old.Index, old.Term), diffStates(nil, s)}, nil
 }
 
 // oldBuckets maps the buckets of a format 1 file to their record kinds.
@@ -124,7 +124,7 @@ func markAsNewer(tx *bbolt.Tx) error {
 		}
 	}
 	key := []byte("counters")
-	return tx.Bucket(metaBucket).Put(key, seal(metaBucket, key, nil))
+	return tx.Bucket(metaBucket).Put(key, sealValue(metaBucket, key, nil))
 }
 
 // readOldFile reads a file in format 1. That format stored IDs as big-endian keys and counted
@@ -139,7 +139,7 @@ func readOldFile(tx *bbolt.Tx) (totals, []Record, error) {
 	found := map[string]int{"cluster": 0}
 	meta := tx.Bucket(metaBucket)
 	if v := meta.Get([]byte("counters")); v != nil {
-		payload, err := open(metaBucket, []byte("counters"), v)
+		payload, err := unsealValue(metaBucket, []byte("counters"), v)
 		if err != nil {
 			return t.totals, nil, err
 		}
@@ -147,7 +147,7 @@ func readOldFile(tx *bbolt.Tx) (totals, []Record, error) {
 			return t.totals, nil, err
 		}
 		records = append(records, IDs.Put(&t.Counters))
-		at, err := open(metaBucket, []byte("applied"), meta.Get([]byte("applied")))
+		at, err := unsealValue(metaBucket, []byte("applied"), meta.Get([]byte("applied")))
 		if err != nil || len(at) != 16 {
 			return t.totals, nil, fmt.Errorf("the applied index is missing, or has %d bytes: %w", len(at), err)
 		}
@@ -156,7 +156,7 @@ func readOldFile(tx *bbolt.Tx) (totals, []Record, error) {
 		return t.totals, nil, fmt.Errorf("its counters are missing")
 	}
 	add := func(bucket, k, v []byte, kind, key string) error {
-		payload, err := open(bucket, k, v)
+		payload, err := unsealValue(bucket, k, v)
 		if err != nil {
 			return err
 		}

@@ -119,7 +119,7 @@ func TestTheFirstFormatsReadersAreToldOfANewerFile(t *testing.T) {
 				}
 			}
 			v := tx.Bucket([]byte("meta")).Get([]byte("counters"))
-			if len(v) < 5 || binary.LittleEndian.Uint32(v) != sum([]byte("meta"), []byte("counters"), v[4:]) || v[4] <= 1 {
+			if len(v) < 5 || binary.LittleEndian.Uint32(v) != computeChecksum([]byte("meta"), []byte("counters"), v[4:]) || v[4] <= 1 {
 				t.Errorf("%s: the counters are %x, want a valid record of a newer format", from, v)
 			}
 			return nil

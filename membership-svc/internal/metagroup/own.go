@@ -75,8 +75,8 @@ func ownKindOf[V any](k *catalog.Kind[V], enter func(s *State, key string, v *V)
 	}
 }
 
-// resolve decodes the values of the group's own kinds, which package catalog leaves as raw JSON.
-func resolve(records []Record) error {
+// decodeOwnRecords decodes the values of the group's own kinds, which package catalog leaves as raw JSON.
+func decodeOwnRecords(records []Record) error {
 	for i := range records {
 		r := &records[i]
 		if raw, ok := r.Value.(json.RawMessage); ok {
@@ -104,9 +104,9 @@ func (s *State) ownRecords() []Record {
 	return all
 }
 
-// changes returns the records that turn one state into another. If from is nil, it returns all
+// diffStates returns the records that turn one state into another. If from is nil, it returns all
 // records.
-func changes(from, to *State) []Record {
+func diffStates(from, to *State) []Record {
 	if from == nil {
 		return slices.Concat(catalog.Changes(nil, to.Catalog), catalog.Changes(nil, to.Kept), to.ownRecords())
 	}

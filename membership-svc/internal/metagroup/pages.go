@@ -68,10 +68,10 @@ func checkPages(b []byte) error {
 		return fmt.Errorf("its header counts %d pages, but the file holds %d", m.pages, len(b)/pageSize)
 	}
 	c := &pageCheck{b: b, pages: m.pages, used: map[uint64]bool{0: true, 1: true}}
-	if err := c.tree(m.root, nil, nil, 0); err != nil {
+	if err := c.checkTree(m.root, nil, nil, 0); err != nil {
 		return err
 	}
-	return c.freelist(m.freelist)
+	return c.checkFreelist(m.freelist)
 }
 
 // pageCheck walks the pages of a file.
@@ -107,9 +107,9 @@ func (c *pageCheck) usePage(id uint64) ([]byte, error) {
 // maxDepth exceeds the depth of any valid tree.
 const maxDepth = 64
 
-// tree checks the subtree rooted at a page. Its keys must be in [low, high), where a nil bound is
+// checkTree checks the subtree rooted at a page. Its keys must be in [low, high), where a nil bound is
 // unlimited.
-func (c *pageCheck) tree(id uint64, low, high []byte, depth int) error {
+func (c *pageCheck) checkTree(id uint64, low, high []byte, depth int) error {
 	if depth > maxDepth {
 		return fmt.Errorf("page %d is more than %d levels deep", id, maxDepth)
 	}
@@ -117,14 +117,14 @@ func (c *pageCheck) tree(id uint64, low, high []byte, depth int) error {
 	if err != nil {
 		return err
 	}
-	if err := c.page(p, low, high, depth); err != nil {
+	if err := c.checkPage(p, low, high, depth); err != nil {
 		return fmt.Errorf("page %d: %w", id, err)
 	}
 	return nil
 }
 
-// page checks a branch or leaf page, which may be inlined in a value.
-func (c *pageCheck) page(p, low, high []byte, depth int) error {
+// checkPage checks a branch or leaf page, which may be inlined in a value.
+func (c *pageCheck) checkPage(p, low, high []byte, depth int) error {
 	if len(p) < pageHeader {
 		return fmt.Errorf("it has %d bytes", len(p))
 	}
@@ -172,7 +172,7 @@ func (c *pageCheck) page(p, low, high []byte, depth int) error {
 			if i+1 < count {
 				next = keys[i+1]
 			}
-			if err := c.tree(u64(p[at+8:]), keys[i], next, depth+1); err != nil {
+			if err := c.checkTree(u64(p[at+8:]), keys[i], next, depth+1); err != nil {
 				return err
 			}
 			continue
@@ -184,7 +184,7 @@ func (c *pageCheck) page(p, low, high []byte, depth int) error {
 		switch kind := u32(p[at:]); kind {
 		case 0:
 		case bucketElem:
-			if err := c.bucket(v, depth); err != nil {
+			if err := c.checkBucket(v, depth); err != nil {
 				return fmt.Errorf("bucket %q: %w", keys[i], err)
 			}
 		default:
@@ -194,23 +194,23 @@ func (c *pageCheck) page(p, low, high []byte, depth int) error {
 	return nil
 }
 
-// bucket checks a bucket, which is either a separate tree or an inline page after the bucket
+// checkBucket checks a bucket, which is either a separate tree or an inline page after the bucket
 // header.
-func (c *pageCheck) bucket(v []byte, depth int) error {
+func (c *pageCheck) checkBucket(v []byte, depth int) error {
 	if len(v) < bucketHeader {
 		return fmt.Errorf("its header has %d bytes", len(v))
 	}
 	if root := binary.LittleEndian.Uint64(v); root != 0 {
-		return c.tree(root, nil, nil, depth+1)
+		return c.checkTree(root, nil, nil, depth+1)
 	}
 	if p := v[bucketHeader:]; len(p) >= pageHeader && binary.LittleEndian.Uint16(p[8:]) != leafPage {
 		return fmt.Errorf("its inline page is not a leaf")
 	}
-	return c.page(v[bucketHeader:], nil, nil, depth+1)
+	return c.checkPage(v[bucketHeader:], nil, nil, depth+1)
 }
 
-// freelist checks that every page is either in use or free.
-func (c *pageCheck) freelist(id uint64) error {
+// checkFreelist checks that every page is either in use or free.
+func (c *pageCheck) checkFreelist(id uint64) error {
 	if id == noFreelist {
 		return fmt.Errorf("it has no list of free pages")
 	}

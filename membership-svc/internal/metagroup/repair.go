@@ -21,13 +21,13 @@ var errMemory = errors.New("memory differs from it")
 // may run concurrently with ApplyBatch.
 func (f *FSM) Verify() error {
 	f.mu.Lock()
-	_, err := f.compare(f.mu.Unlock)
+	_, err := f.compareWithFile(f.mu.Unlock)
 	return err
 }
 
-// compare reads the state from the file and returns an error if it differs from the state in
+// compareWithFile reads the state from the file and returns an error if it differs from the state in
 // memory. The caller must hold mu until begun is called.
-func (f *FSM) compare(begun func()) (file *State, err error) {
+func (f *FSM) compareWithFile(begun func()) (file *State, err error) {
 	s, stored, sum, memory := f.store, f.stored, f.store.sum, f.State()
 	if f.stored != f.applied { // The file lags because the disk is full.
 		memory = stored.state
@@ -35,7 +35,7 @@ func (f *FSM) compare(begun func()) (file *State, err error) {
 	defer debug.SetPanicOnFault(debug.SetPanicOnFault(true))
 	defer func() {
 		if p := recover(); p != nil {
-			file, err = nil, corrupted(s.path, fmt.Errorf("%v", p))
+			file, err = nil, corruptFileError(s.path, fmt.Errorf("%v", p))
 		}
 	}()
 	tx, err := func() (*bbolt.Tx, error) {
@@ -51,18 +51,18 @@ func (f *FSM) compare(begun func()) (file *State, err error) {
 	}()
 	switch now, gone := os.Stat(s.path); {
 	case gone != nil || !os.SameFile(now, s.file):
-		return nil, corrupted(s.path, errors.New("it was removed or replaced"))
+		return nil, corruptFileError(s.path, errors.New("it was removed or replaced"))
 	case err != nil:
 		return nil, err
 	case t.Index != stored.index || t.Term != stored.term:
-		return nil, corrupted(s.path, fmt.Errorf("it has entry %d as its last, but %d is applied", t.Index, stored.index))
+		return nil, corruptFileError(s.path, fmt.Errorf("it has entry %d as its last, but %d is applied", t.Index, stored.index))
 	case t.Sum != sum:
-		return nil, corrupted(s.path, errors.New("its records differ from those that were written"))
+		return nil, corruptFileError(s.path, errors.New("its records differ from those that were written"))
 	}
 	want, unfit := memory.Append(nil)
 	got, err := file.Append(nil)
 	if err == nil && (unfit != nil || !bytes.Equal(got, want)) {
-		err = corrupted(s.path, errMemory)
+		err = corruptFileError(s.path, errMemory)
 	}
 	return file, err
 }
@@ -76,7 +76,7 @@ func (f *FSM) Repair(distrust func(*State) error) (done string, err error) {
 	}
 	f.mu.Lock()
 	defer f.mu.Unlock()
-	file, damage := f.compare(func() {})
+	file, damage := f.compareWithFile(func() {})
 	switch {
 	case !errors.Is(damage, dberr.DataCorrupted):
 		return "", damage
@@ -85,21 +85,21 @@ func (f *FSM) Repair(distrust func(*State) error) (done string, err error) {
 	case errors.Is(damage, errMemory):
 		f.applied.state = file
 		f.stored = f.applied
-		f.publish(file)
+		f.publishState(file)
 		return "the catalog in memory differed from its file, and was read again", nil
 	}
 	if err := distrust(f.applied.state); err != nil {
 		return "", errors.Join(damage, err)
 	}
-	if err := f.rewrite(); err != nil {
+	if err := f.rewriteFile(); err != nil {
 		return "", errors.Join(damage, err)
 	}
 	return damage.Error() + "; it was rewritten from memory", nil
 }
 
-// rewrite replaces the store's file, which may be arbitrarily corrupt, with a new one. The caller
+// rewriteFile replaces the store's file, which may be arbitrarily corrupt, with a new one. The caller
 // holds mu.
-func (f *FSM) rewrite() error {
+func (f *FSM) rewriteFile() error {
 	path := f.store.path
 	dir := path + ".new"
 	if err := os.RemoveAll(dir); err != nil { // A crash may have left it behind.
@@ -110,14 +110,14 @@ func (f *FSM) rewrite() error {
 	if err != nil {
 		return err
 	}
-	if err = s.replace(f.applied.index, f.applied.term, f.applied.state); err == nil {
+	if err = s.replaceState(f.applied.index, f.applied.term, f.applied.state); err == nil {
 		err = os.Rename(s.path, path)
 	}
 	if err != nil {
-		abandon(s.db)
+		closeCorruptFile(s.db)
 		return err
 	}
-	abandon(f.store.db)
+	closeCorruptFile(f.store.db)
 	s.path = path
 	f.store, f.stored = s, f.applied
 	return atomicfile.SyncDir(filepath.Dir(path))

@@ -62,7 +62,7 @@ func forge(t *testing.T, f *FSM, r Record) {
 			return tx.Bucket(recordBucket).Delete(key)
 		}
 		payload, _ := json.Marshal(&r)
-		return tx.Bucket(recordBucket).Put(key, seal(recordBucket, key, payload))
+		return tx.Bucket(recordBucket).Put(key, sealValue(recordBucket, key, payload))
 	})
 	if err != nil {
 		t.Fatal(err)
@@ -107,7 +107,7 @@ func TestMemoryThatHasDriftedIsReadAgain(t *testing.T) {
 		drifted := sound.After([]Record{fault})
 		drifted.Revision, drifted.Catalog.Version, drifted.Catalog.Schema = sound.Revision, 1, 1
 		f.applied.state, f.stored.state = drifted, drifted
-		f.publish(drifted)
+		f.publishState(drifted)
 		repairs(t, f, dir, "read again", bytesOf(t, sound))
 	})
 }
@@ -125,7 +125,7 @@ func TestAFileThatHasDriftedStopsTheStart(t *testing.T) {
 func TestAFileThatIsGoneOrBehindIsWrittenAnew(t *testing.T) {
 	for name, spoil := range map[string]func(f *FSM) error{
 		"gone":   func(f *FSM) error { return os.Remove(f.store.path) },
-		"behind": func(f *FSM) error { return f.store.write(0, 0, f.State(), f.State()) },
+		"behind": func(f *FSM) error { return f.store.writeChanges(0, 0, f.State(), f.State()) },
 	} {
 		dir := t.TempDir()
 		f := mustOpen(t, dir)
@@ -179,7 +179,7 @@ func TestACrashAtAnyWriteOfTheFileLosesNothing(t *testing.T) {
 		before := content()
 		if i < len(log) {
 			f.ApplyBatch(log[i : i+1])
-		} else if err := f.store.replace(f.applied.index, f.applied.term, f.State()); err != nil { // as when a Raft snapshot is installed
+		} else if err := f.store.replaceState(f.applied.index, f.applied.term, f.State()); err != nil { // as when a Raft snapshot is installed
 			t.Fatal(err)
 		}
 		images = append(images, crashes(before, content())...)

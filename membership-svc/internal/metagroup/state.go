@@ -27,7 +27,7 @@ type State struct {
 // ErrConflict is the result of applying an entry that was computed from a different state.
 var ErrConflict = dberr.New(dberr.SchemaChanged, "the catalog was changed concurrently")
 
-func empty() *State {
+func emptyState() *State {
 	return &State{
 		Catalog:  catalog.Edit(nil).Snapshot(0),
 		Kept:     new(catalog.Snapshot),
@@ -36,8 +36,8 @@ func empty() *State {
 	}
 }
 
-// with returns the state after e, or ErrConflict if e was computed from a different state.
-func (s *State) with(e *Entry) (*State, error) {
+// withEntry returns the state after e, or ErrConflict if e was computed from a different state.
+func (s *State) withEntry(e *Entry) (*State, error) {
 	n := *s
 	n.Bound = max(s.Bound, e.Bound)
 	if len(e.Records) == 0 {
@@ -111,15 +111,15 @@ func (s *State) totals(index, term uint64) totals {
 	return totals{index, term, s.Revision, s.Catalog.Version, s.Catalog.Schema, s.Bound, s.Catalog.Len() + s.Kept.Len() + len(s.ownRecords()), 0}
 }
 
-// restore builds a state from its totals and records.
-func restore(t totals, records []Record) (*State, error) {
-	if err := resolve(records); err != nil {
+// restoreState builds a state from its totals and records.
+func restoreState(t totals, records []Record) (*State, error) {
+	if err := decodeOwnRecords(records); err != nil {
 		return nil, err
 	}
 	if len(records) != t.Count {
 		return nil, dberr.New(dberr.DataCorrupted, "the catalog has %d records, and should have %d", len(records), t.Count)
 	}
-	s := empty()
+	s := emptyState()
 	s.Revision, s.Bound = t.Revision, t.Bound
 	var shared []Record
 	kept := catalog.Edit(nil)
@@ -145,10 +145,10 @@ type image struct {
 
 // Append appends everything in the state as JSON; equal states yield equal
 // bytes.
-func (s *State) Append(dst []byte) ([]byte, error) { return s.append(dst, 0, 0) }
+func (s *State) Append(dst []byte) ([]byte, error) { return s.appendImage(dst, 0, 0) }
 
-func (s *State) append(dst []byte, index, term uint64) ([]byte, error) {
-	b, err := json.Marshal(&image{entryFormat, s.totals(index, term), changes(nil, s)})
+func (s *State) appendImage(dst []byte, index, term uint64) ([]byte, error) {
+	b, err := json.Marshal(&image{entryFormat, s.totals(index, term), diffStates(nil, s)})
 	if err != nil {
 		return dst, dberr.Wrap(err, dberr.Internal, "encode catalog state")
 	}

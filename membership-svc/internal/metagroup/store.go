@@ -55,9 +55,9 @@ func openStore(dir string) (s *store, state *State, err error) {
 	defer func() {
 		if p := recover(); p != nil {
 			if s != nil && s.db != nil {
-				abandon(s.db)
+				closeCorruptFile(s.db)
 			}
-			s, state, err = nil, nil, corrupted(path, fmt.Errorf("%v", p))
+			s, state, err = nil, nil, corruptFileError(path, fmt.Errorf("%v", p))
 		}
 	}()
 	if err := os.MkdirAll(dir, 0o700); err != nil {
@@ -70,7 +70,7 @@ func openStore(dir string) (s *store, state *State, err error) {
 	case len(content) == 0: // A crash interrupted the file's creation.
 	default:
 		if err := checkPages(content); err != nil {
-			return nil, nil, corrupted(path, err)
+			return nil, nil, corruptFileError(path, err)
 		}
 	}
 	db, err := bbolt.Open(path, 0o600, &bbolt.Options{
@@ -82,31 +82,31 @@ func openStore(dir string) (s *store, state *State, err error) {
 	case errors.Is(err, bolterrors.ErrTimeout):
 		return nil, nil, dberr.Wrap(err, dberr.ObjectInUse, "catalog file %s is in use by another process", path)
 	case errors.Is(err, bolterrors.ErrInvalid), errors.Is(err, bolterrors.ErrChecksum), errors.Is(err, bolterrors.ErrVersionMismatch):
-		return nil, nil, corrupted(path, err)
+		return nil, nil, corruptFileError(path, err)
 	case err != nil:
 		if _, ok := err.(*os.PathError); ok {
 			return nil, nil, dberr.Wrap(err, dberr.IOError, "open catalog file %s", path)
 		}
-		return nil, nil, corrupted(path, err)
+		return nil, nil, corruptFileError(path, err)
 	}
 	s = &store{db: db, path: path}
 	if s.file, err = os.Stat(path); err == nil {
 		state, err = s.load()
 	}
 	if err != nil {
-		abandon(db)
+		closeCorruptFile(db)
 		return nil, nil, err
 	}
 	return s, state, nil
 }
 
-// abandon closes a file that may be too corrupt to close cleanly.
-func abandon(db *bbolt.DB) {
+// closeCorruptFile closes a file that may be too corrupt to close cleanly.
+func closeCorruptFile(db *bbolt.DB) {
 	defer func() { _ = recover() }()
 	_ = db.Close()
 }
 
-func corrupted(path string, cause error) error {
+func corruptFileError(path string, cause error) error {
 	return dberr.Wrap(cause, dberr.DataCorrupted, "catalog file %s is corrupt", path)
 }
 
@@ -121,19 +121,19 @@ func (s *store) load() (*State, error) {
 		})
 	})
 	if err != nil {
-		return nil, corrupted(s.path, err)
+		return nil, corruptFileError(s.path, err)
 	}
 	if len(buckets) == 0 {
-		state := empty()
-		if err := s.replace(0, 0, state); err != nil {
+		state := emptyState()
+		if err := s.replaceState(0, 0, state); err != nil {
 			return nil, dberr.Wrap(err, dberr.IOError, "create catalog file %s", s.path)
 		}
 		return state, nil
 	}
-	state, t, err := s.read()
+	state, t, err := s.readState()
 	s.sum = t.Sum
 	if err == nil && !slices.ContainsFunc(buckets, func(b []byte) bool { return bytes.Equal(b, recordBucket) }) {
-		if err := s.replace(t.Index, t.Term, state); err != nil {
+		if err := s.replaceState(t.Index, t.Term, state); err != nil {
 			return nil, dberr.Wrap(err, dberr.IOError, "rewrite catalog file %s", s.path)
 		}
 	}
@@ -142,7 +142,7 @@ func (s *store) load() (*State, error) {
 
 // readTotals returns the totals stored in the file.
 func readTotals(tx *bbolt.Tx) (t totals, err error) {
-	payload, err := open(metaBucket, totalsKey, tx.Bucket(metaBucket).Get(totalsKey))
+	payload, err := unsealValue(metaBucket, totalsKey, tx.Bucket(metaBucket).Get(totalsKey))
 	if err == nil {
 		err = json.Unmarshal(payload, &t)
 	}
@@ -163,7 +163,7 @@ func readRecords(tx *bbolt.Tx) (t totals, records []Record, err error) {
 	var sum uint64
 	err = stored.ForEach(func(k, v []byte) error {
 		sum += checksumOf(v)
-		payload, err := open(recordBucket, k, v)
+		payload, err := unsealValue(recordBucket, k, v)
 		if err != nil {
 			return err
 		}
@@ -189,18 +189,18 @@ func checksumOf(v []byte) uint64 {
 	return uint64(binary.LittleEndian.Uint32(v))
 }
 
-// seal prefixes payload with its checksum and format.
-func seal(bucket, key, payload []byte) []byte {
+// sealValue prefixes payload with its checksum and format.
+func sealValue(bucket, key, payload []byte) []byte {
 	v := make([]byte, 5, 5+len(payload))
 	v[4] = recordFormat
 	v = append(v, payload...)
-	binary.LittleEndian.PutUint32(v, sum(bucket, key, v[4:]))
+	binary.LittleEndian.PutUint32(v, computeChecksum(bucket, key, v[4:]))
 	return v
 }
 
-// open verifies the checksum of a stored value and returns its payload.
-func open(bucket, key, v []byte) ([]byte, error) {
-	if len(v) < 5 || binary.LittleEndian.Uint32(v) != sum(bucket, key, v[4:]) {
+// unsealValue verifies the checksum of a stored value and returns its payload.
+func unsealValue(bucket, key, v []byte) ([]byte, error) {
+	if len(v) < 5 || binary.LittleEndian.Uint32(v) != computeChecksum(bucket, key, v[4:]) {
 		return nil, fmt.Errorf("record %s/%x: its checksum does not match", bucket, key)
 	}
 	if v[4] > recordFormat {
@@ -210,14 +210,14 @@ func open(bucket, key, v []byte) ([]byte, error) {
 	return v[5:], nil
 }
 
-func sum(bucket, key, rest []byte) uint32 {
+func computeChecksum(bucket, key, rest []byte) uint32 {
 	c := crc32.Update(0, castagnoli, bucket)
 	c = crc32.Update(c, castagnoli, key)
 	return crc32.Update(c, castagnoli, rest)
 }
 
-// read returns the state and totals that are currently stored in the file.
-func (s *store) read() (state *State, t totals, err error) {
+// readState returns the state and totals that are currently stored in the file.
+func (s *store) readState() (state *State, t totals, err error) {
 	err = s.db.View(func(tx *bbolt.Tx) error {
 		state, t, err = s.readIn(tx)
 		return err
@@ -231,10 +231,10 @@ func (s *store) read() (state *State, t totals, err error) {
 func (s *store) readIn(tx *bbolt.Tx) (state *State, t totals, err error) {
 	t, records, err := readRecords(tx)
 	if err == nil {
-		state, err = restore(t, records)
+		state, err = restoreState(t, records)
 	}
 	if e, ok := dberr.As(err); err != nil && !(ok && e.Code == dberr.FeatureNotSupported) {
-		err = corrupted(s.path, err)
+		err = corruptFileError(s.path, err)
 	}
 	return state, t, err
 }
@@ -244,7 +244,7 @@ func (s *store) position(context.Context) (index, term uint64, err error) {
 	err = s.db.View(func(tx *bbolt.Tx) error {
 		t, err := readTotals(tx)
 		if err != nil {
-			return corrupted(s.path, err)
+			return corruptFileError(s.path, err)
 		}
 		index, term = t.Index, t.Term
 		return nil
@@ -252,9 +252,9 @@ func (s *store) position(context.Context) (index, term uint64, err error) {
 	return index, term, err
 }
 
-// write durably stores the differences between two states, together with the log index and term.
-func (s *store) write(index, term uint64, from, to *State) error {
-	return s.update(func(tx *bbolt.Tx, sum *uint64) error { return put(tx, sum, index, term, from, to) })
+// writeChanges durably stores the differences between two states, together with the log index and term.
+func (s *store) writeChanges(index, term uint64, from, to *State) error {
+	return s.update(func(tx *bbolt.Tx, sum *uint64) error { return putChanges(tx, sum, index, term, from, to) })
 }
 
 // update runs f in a write transaction, and adopts the new checksum sum if it commits.
@@ -275,8 +275,8 @@ func isDiskFull(err error) bool {
 	return ok && op.Op == "write" && dberr.NoSpace(err)
 }
 
-// replace replaces the contents of the file with a complete state.
-func (s *store) replace(index, term uint64, state *State) error {
+// replaceState replaces the contents of the file with a complete state.
+func (s *store) replaceState(index, term uint64, state *State) error {
 	return s.update(func(tx *bbolt.Tx, sum *uint64) error {
 		*sum = 0
 		var old [][]byte
@@ -296,13 +296,13 @@ func (s *store) replace(index, term uint64, state *State) error {
 		if err := markAsNewer(tx); err != nil {
 			return err
 		}
-		return put(tx, sum, index, term, nil, state)
+		return putChanges(tx, sum, index, term, nil, state)
 	})
 }
 
-func put(tx *bbolt.Tx, sum *uint64, index, term uint64, from, to *State) error {
+func putChanges(tx *bbolt.Tx, sum *uint64, index, term uint64, from, to *State) error {
 	stored := tx.Bucket(recordBucket)
-	for _, r := range changes(from, to) {
+	for _, r := range diffStates(from, to) {
 		key := []byte(r.Kind + "/" + r.Key)
 		*sum -= checksumOf(stored.Get(key))
 		if r.Value == nil {
@@ -315,7 +315,7 @@ func put(tx *bbolt.Tx, sum *uint64, index, term uint64, from, to *State) error {
 		if err != nil {
 			return err
 		}
-		sealed := seal(recordBucket, key, payload)
+		sealed := sealValue(recordBucket, key, payload)
 		*sum += checksumOf(sealed)
 		if err := stored.Put(key, sealed); err != nil {
 			return err
@@ -327,7 +327,7 @@ func put(tx *bbolt.Tx, sum *uint64, index, term uint64, from, to *State) error {
 	if err != nil {
 		return err
 	}
-	return tx.Bucket(metaBucket).Put(totalsKey, seal(metaBucket, totalsKey, payload))
+	return tx.Bucket(metaBucket).Put(totalsKey, sealValue(metaBucket, totalsKey, payload))
 }
 
 func (s *store) close() error { return s.db.Close() }
