@@ -90,16 +90,16 @@ func (o *Oracle) Fetch(ctx context.Context, n int, oldest uint64) (uint64, error
 		return 0, dberr.New(dberr.InvalidParameterValue, "cannot fetch %d timestamps at once: the number must be from 1 to %d", n, MaxFetch)
 	}
 	for {
-		term, err := o.confirm(ctx)
+		term, err := o.awaitConfirmation(ctx)
 		if err != nil {
 			return 0, err
 		}
-		first, ok, err := o.allocate(ctx, term, uint64(n)*tso.Step)
+		first, ok, err := o.allocateRange(ctx, term, uint64(n)*tso.Step)
 		if err != nil {
 			return 0, err
 		}
 		if ok {
-			o.readers.report(oldest)
+			o.readers.recordOldest(oldest)
 			return first, nil
 		}
 	}
@@ -108,9 +108,9 @@ func (o *Oracle) Fetch(ctx context.Context, n int, oldest uint64) (uint64, error
 // Waiting returns the number of fetches that are waiting for a leadership confirmation.
 func (o *Oracle) Waiting() int64 { return o.waiting.Load() }
 
-// confirm returns a term in which this member was the leader at some moment after the call began.
+// awaitConfirmation returns a term in which this member was the leader at some moment after the call began.
 // Callers that arrive during a confirmation share the next one.
-func (o *Oracle) confirm(ctx context.Context) (uint64, error) {
+func (o *Oracle) awaitConfirmation(ctx context.Context) (uint64, error) {
 	o.waiting.Add(1)
 	defer o.waiting.Add(-1)
 	for {
@@ -131,10 +131,10 @@ func (o *Oracle) confirm(ctx context.Context) (uint64, error) {
 			o.confirmRound(ctx, r)
 		case <-r.done:
 		case <-ctx.Done():
-			return 0, canceled(ctx)
+			return 0, waitCanceledError(ctx)
 		}
 		if ctx.Err() != nil {
-			return 0, canceled(ctx)
+			return 0, waitCanceledError(ctx)
 		}
 		// The caller that ran the round was canceled, so try again.
 		if _, gaveUp := r.err.(interface{ gaveUp() }); gaveUp {
@@ -149,7 +149,7 @@ func (o *Oracle) confirmUnbatched(ctx context.Context) (uint64, error) {
 	defer o.passBaton()
 	term, err := o.confirmLeadership(ctx)
 	if ctx.Err() != nil {
-		return 0, canceled(ctx)
+		return 0, waitCanceledError(ctx)
 	}
 	return term, err
 }
@@ -200,9 +200,9 @@ func (o *Oracle) confirmLeadership(ctx context.Context) (uint64, error) {
 	}
 }
 
-// allocate issues a range of size timestamp units in term, waiting for the bound to be raised if
+// allocateRange issues a range of size timestamp units in term, waiting for the bound to be raised if
 // necessary. ok is false if the oracle has moved on to a later term.
-func (o *Oracle) allocate(ctx context.Context, term, size uint64) (first uint64, ok bool, err error) {
+func (o *Oracle) allocateRange(ctx context.Context, term, size uint64) (first uint64, ok bool, err error) {
 	for {
 		o.mu.Lock()
 		if term < o.term {
@@ -217,7 +217,7 @@ func (o *Oracle) allocate(ctx context.Context, term, size uint64) (first uint64,
 		if first+size <= o.bound {
 			o.next = first + size
 			if o.bound-o.next < window/2 && o.raising == nil {
-				o.raise(context.WithoutCancel(ctx), o.next)
+				o.startRaisingBound(context.WithoutCancel(ctx), o.next)
 			}
 			o.mu.Unlock()
 			return first, true, nil
@@ -225,7 +225,7 @@ func (o *Oracle) allocate(ctx context.Context, term, size uint64) (first uint64,
 		var failed *error
 		raising := o.raising
 		if raising == nil {
-			raising, failed = o.raise(ctx, first+size)
+			raising, failed = o.startRaisingBound(ctx, first+size)
 		}
 		o.mu.Unlock()
 		select {
@@ -234,13 +234,13 @@ func (o *Oracle) allocate(ctx context.Context, term, size uint64) (first uint64,
 				return 0, false, *failed
 			}
 		case <-ctx.Done():
-			return 0, false, canceled(ctx)
+			return 0, false, waitCanceledError(ctx)
 		}
 	}
 }
 
-// raise starts raising the bound to one window above from. The caller holds mu.
-func (o *Oracle) raise(ctx context.Context, from uint64) (done chan struct{}, failed *error) {
+// startRaisingBound starts raising the bound to one window above from. The caller holds mu.
+func (o *Oracle) startRaisingBound(ctx context.Context, from uint64) (done chan struct{}, failed *error) {
 	done, failed = make(chan struct{}), new(error)
 	o.raising = done
 	term, bound := o.term, max(from, tso.FromTime(o.now()))+window
@@ -258,6 +258,6 @@ func (o *Oracle) raise(ctx context.Context, from uint64) (done chan struct{}, fa
 	return done, failed
 }
 
-func canceled(ctx context.Context) error {
+func waitCanceledError(ctx context.Context) error {
 	return dberr.Wrap(context.Cause(ctx), dberr.QueryCanceled, "wait for a timestamp")
 }

@@ -27,9 +27,9 @@ type slot struct {
 	oldest uint64
 }
 
-// second returns the number of seconds since the first call, starting at 1. It is monotonic if the
+// elapsedSeconds returns the number of seconds since the first call, starting at 1. It is monotonic if the
 // clock is.
-func (r *readers) second() int64 {
+func (r *readers) elapsedSeconds() int64 {
 	now := r.now()
 	if r.start.IsZero() {
 		r.start = now
@@ -37,13 +37,13 @@ func (r *readers) second() int64 {
 	return int64(now.Sub(r.start)/time.Second) + 1
 }
 
-func (r *readers) report(oldest uint64) {
+func (r *readers) recordOldest(oldest uint64) {
 	if oldest == 0 {
 		return
 	}
 	r.mu.Lock()
 	defer r.mu.Unlock()
-	sec := r.second()
+	sec := r.elapsedSeconds()
 	s := &r.slots[sec%int64(len(r.slots))]
 	if s.second != sec {
 		*s = slot{second: sec, oldest: oldest}
@@ -52,11 +52,11 @@ func (r *readers) report(oldest uint64) {
 	s.oldest = min(s.oldest, oldest)
 }
 
-// lowest returns the lowest timestamp with a valid report, or 0 if there is none.
-func (r *readers) lowest() uint64 {
+// lowestTimestamp returns the lowest timestamp with a valid report, or 0 if there is none.
+func (r *readers) lowestTimestamp() uint64 {
 	r.mu.Lock()
 	defer r.mu.Unlock()
-	sec := r.second()
+	sec := r.elapsedSeconds()
 	var low uint64
 	for _, s := range r.slots {
 		if s.second > 0 && sec-s.second < int64(len(r.slots)) && (low == 0 || s.oldest < low) {
@@ -74,7 +74,7 @@ func (r *readers) lowest() uint64 {
 // lease, because it does not know the reports that the previous leader received. Like Fetch, it
 // first confirms leadership with a quorum, because readers stop reporting to a deposed leader.
 func (o *Oracle) Horizon(ctx context.Context, keep time.Duration) (uint64, error) {
-	term, err := o.confirm(ctx)
+	term, err := o.awaitConfirmation(ctx)
 	if err != nil {
 		return 0, err
 	}
@@ -89,7 +89,7 @@ func (o *Oracle) Horizon(ctx context.Context, keep time.Duration) (uint64, error
 		return 0, nil
 	}
 	h := tso.FromTime(now.Add(-keep))
-	if low := o.readers.lowest(); low != 0 {
+	if low := o.readers.lowestTimestamp(); low != 0 {
 		h = min(h, low)
 	}
 	return h, nil
