@@ -27,7 +27,7 @@ func CheckDecommission(v View, node string) error {
 		if err := p.checkQuorum(sh); err != nil {
 			return err
 		}
-		if need := len(without(sh.Replicas, sh.Leaving)); need > len(p.load) {
+		if need := len(withoutNode(sh.Replicas, sh.Leaving)); need > len(p.load) {
 			return dberr.New(dberr.ObjectNotInPrerequisiteState, "shard %d has %d replicas, but without %s there are %d storage processes to hold them",
 				sh.ID, need, node, len(p.load)).
 				WithHint("Start another storage process first.")
@@ -47,7 +47,7 @@ func CheckMove(v View, shard uint32, from, to string) error {
 	n := p.nodes[to]
 	_, able := p.load[to]
 	switch {
-	case busy(sh):
+	case isMovingOrSplitting(sh):
 		return dberr.New(dberr.ObjectInUse, "a replica of shard %d is already being moved", shard).WithHint("Wait for the move to finish. To follow it, run: nodedb cluster shards")
 	case !sh.On(from):
 		return dberr.New(dberr.ObjectNotInPrerequisiteState, "%q has no replica of shard %d", from, shard)
@@ -73,7 +73,7 @@ func CheckSplit(v View, shard uint32, at uint16) (*catalog.Split, error) {
 		at = sh.First + (sh.Last-sh.First)/2 + 1
 	}
 	switch {
-	case busy(sh):
+	case isMovingOrSplitting(sh):
 		return nil, dberr.New(dberr.ObjectInUse, "shard %d is already being moved or split", shard).WithHint("Wait for that to finish. To follow it, run: nodedb cluster shards")
 	case sh.First == sh.Last:
 		return nil, dberr.New(dberr.ObjectNotInPrerequisiteState, "shard %d has a single vshard", shard)
@@ -93,7 +93,7 @@ func CheckSplit(v View, shard uint32, at uint16) (*catalog.Split, error) {
 
 // checkQuorum returns an error if a shard has no quorum and therefore cannot change its replicas.
 func (p *plan) checkQuorum(sh *catalog.Shard) error {
-	if p.quorum(sh.Replicas) {
+	if p.hasQuorum(sh.Replicas) {
 		return nil
 	}
 	var dead []string

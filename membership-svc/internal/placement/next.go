@@ -53,7 +53,7 @@ func Next(v View) []Step {
 		p.continueMove(&v.Shards[i])
 	}
 	for i := range v.Shards {
-		p.repair(&v.Shards[i])
+		p.repairShard(&v.Shards[i])
 	}
 	if len(p.steps)-p.kept < MaxMoves && !p.repairPending() {
 		p.balanceReplicas()
@@ -72,7 +72,7 @@ func newPlan(v View) *plan {
 	for _, n := range v.Nodes {
 		p.nodes[n.Name] = n
 	}
-	for _, name := range storage(v.Nodes) {
+	for _, name := range eligibleStorageNodes(v.Nodes) {
 		if v.Down(name) {
 			continue
 		}
@@ -86,7 +86,7 @@ func newPlan(v View) *plan {
 		if sh.Learner != "" && !v.Stuck[sh.ID] {
 			p.copies[sh.Learner]++
 		}
-		for _, r := range hosts(sh) {
+		for _, r := range hostingNodes(sh) {
 			if _, ok := p.load[r]; ok && r != sh.Leaving {
 				p.load[r]++
 			}
@@ -100,20 +100,20 @@ func newPlan(v View) *plan {
 	return p
 }
 
-func (p *plan) add(s Step) {
+func (p *plan) addStep(s Step) {
 	p.taken[s.Shard] = true
 	p.steps = append(p.steps, s)
 }
 
 // continueMove adds the next step of a move or split that is in progress.
 func (p *plan) continueMove(sh *catalog.Shard) {
-	if !busy(sh) {
+	if !isMovingOrSplitting(sh) {
 		return
 	}
 	p.taken[sh.ID] = true
 	switch {
 	case sh.Split != nil:
-		p.add(Step{Shard: sh.ID, Do: Split})
+		p.addStep(Step{Shard: sh.ID, Do: Split})
 	case sh.Learner != "":
 		do := Finish
 		switch n := p.nodes[sh.Learner]; {
@@ -125,7 +125,7 @@ func (p *plan) continueMove(sh *catalog.Shard) {
 				do = Abandon
 			}
 		}
-		p.add(Step{Shard: sh.ID, Node: sh.Learner, Do: do})
+		p.addStep(Step{Shard: sh.ID, Node: sh.Learner, Do: do})
 	case sh.Replicas[0] == sh.Leaving:
 		heir := p.nextLeader(sh)
 		if heir == "" { // All replicas must move, one after another.
@@ -134,38 +134,38 @@ func (p *plan) continueMove(sh *catalog.Shard) {
 			}
 		}
 		if heir != "" {
-			p.lead(sh, heir)
+			p.assignLeader(sh, heir)
 		}
-	case p.quorum(sh.Replicas) && p.quorum(without(sh.Replicas, sh.Leaving)):
-		p.add(Step{Shard: sh.ID, Node: sh.Leaving, Do: Remove})
+	case p.hasQuorum(sh.Replicas) && p.hasQuorum(withoutNode(sh.Replicas, sh.Leaving)):
+		p.addStep(Step{Shard: sh.ID, Node: sh.Leaving, Do: Remove})
 	}
 }
 
 // needsLearner reports whether a shard still needs the replica that is being added to it.
 func (p *plan) needsLearner(sh *catalog.Shard) bool {
-	return len(sh.Replicas) < p.Goal.Replication || sh.Leaving != "" && p.unfit(sh.Leaving)
+	return len(sh.Replicas) < p.Goal.Replication || sh.Leaving != "" && p.mustEvacuate(sh.Leaving)
 }
 
-// repair starts a move if a shard has too few replicas or has one on a node that must be emptied.
-func (p *plan) repair(sh *catalog.Shard) {
-	if p.taken[sh.ID] || len(sh.Replicas) == 0 || !p.quorum(sh.Replicas) {
+// repairShard starts a move if a shard has too few replicas or has one on a node that must be emptied.
+func (p *plan) repairShard(sh *catalog.Shard) {
+	if p.taken[sh.ID] || len(sh.Replicas) == 0 || !p.hasQuorum(sh.Replicas) {
 		return
 	}
-	if first := sh.Replicas[0]; p.unfit(first) {
+	if first := sh.Replicas[0]; p.mustEvacuate(first) {
 		if heir := p.nextLeader(sh); heir != "" {
 			if p.handed < MaxMoves {
 				p.handed++
-				p.lead(sh, heir)
+				p.assignLeader(sh, heir)
 			}
 			return
 		}
 	}
 	if len(sh.Replicas) < p.Goal.Replication {
-		p.begin(sh, p.repairTarget(sh), "")
+		p.beginMove(sh, p.repairTarget(sh), "")
 		return
 	}
-	if i := slices.IndexFunc(sh.Replicas, p.unfit); i >= 0 {
-		p.begin(sh, p.repairTarget(sh), sh.Replicas[i])
+	if i := slices.IndexFunc(sh.Replicas, p.mustEvacuate); i >= 0 {
+		p.beginMove(sh, p.repairTarget(sh), sh.Replicas[i])
 	}
 }
 
@@ -181,27 +181,27 @@ func (p *plan) repairTarget(sh *catalog.Shard) string {
 	if underWay >= maxCopies {
 		return ""
 	}
-	return least(p.load, without)
+	return leastLoaded(p.load, without)
 }
 
-// begin starts adding a replica on node. It does nothing if node is empty or the shard would lack a
+// beginMove starts adding a replica on node. It does nothing if node is empty or the shard would lack a
 // quorum.
-func (p *plan) begin(sh *catalog.Shard, node, from string) {
-	if node == "" || !p.quorum(append(slices.Clone(sh.Replicas), node)) {
+func (p *plan) beginMove(sh *catalog.Shard, node, from string) {
+	if node == "" || !p.hasQuorum(append(slices.Clone(sh.Replicas), node)) {
 		return
 	}
 	p.load[node]++
 	p.copies[node]++
-	p.add(Step{Shard: sh.ID, Node: node, Do: Begin, From: from})
+	p.addStep(Step{Shard: sh.ID, Node: node, Do: Begin, From: from})
 }
 
-func (p *plan) lead(sh *catalog.Shard, node string) {
+func (p *plan) assignLeader(sh *catalog.Shard, node string) {
 	p.leads[node]++
-	p.add(Step{Shard: sh.ID, Node: node, Do: Lead})
+	p.addStep(Step{Shard: sh.ID, Node: node, Do: Lead})
 }
 
-// unfit reports whether replicas on a node have to move.
-func (p *plan) unfit(node string) bool {
+// mustEvacuate reports whether replicas on a node have to move.
+func (p *plan) mustEvacuate(node string) bool {
 	n := p.nodes[node]
 	return n == nil || n.State == catalog.Left || n.Decommissioning || p.Gone(node)
 }
@@ -210,18 +210,18 @@ func (p *plan) unfit(node string) bool {
 // replica whose node leads the fewest shards. It returns "" if there is none.
 func (p *plan) nextLeader(sh *catalog.Shard) string {
 	able := map[string]int{}
-	for _, r := range without(sh.Replicas[1:], sh.Leaving) {
+	for _, r := range withoutNode(sh.Replicas[1:], sh.Leaving) {
 		if n, ok := p.leads[r]; ok {
 			able[r] = n
 		}
 	}
-	return least(able, nil)
+	return leastLoaded(able, nil)
 }
 
-// quorum reports whether a majority of replicas is alive.
-func (p *plan) quorum(replicas []string) bool { return p.alive(replicas) > len(replicas)/2 }
+// hasQuorum reports whether a majority of replicas is alive.
+func (p *plan) hasQuorum(replicas []string) bool { return p.countAlive(replicas) > len(replicas)/2 }
 
-func (p *plan) alive(replicas []string) (n int) {
+func (p *plan) countAlive(replicas []string) (n int) {
 	for _, r := range replicas {
 		if !p.Down(r) {
 			n++
@@ -234,7 +234,7 @@ func (p *plan) alive(replicas []string) (n int) {
 // because the repair would change the counts.
 func (p *plan) repairPending() bool {
 	return slices.ContainsFunc(p.Shards, func(sh catalog.Shard) bool {
-		return slices.ContainsFunc(without(sh.Replicas, sh.Leaving), p.unfit)
+		return slices.ContainsFunc(withoutNode(sh.Replicas, sh.Leaving), p.mustEvacuate)
 	})
 }
 
@@ -242,14 +242,14 @@ func (p *plan) repairPending() bool {
 // shards that have a replica down.
 func (p *plan) balanceReplicas() {
 	for len(p.steps)-p.kept < MaxMoves {
-		from, to := most(p.load), least(p.load, nil)
+		from, to := mostLoaded(p.load), leastLoaded(p.load, nil)
 		if from == "" || p.load[from]-p.load[to] < 2 {
 			return
 		}
 		var found *catalog.Shard
 		for i := range p.Shards {
 			sh := &p.Shards[i]
-			if p.taken[sh.ID] || !sh.On(from) || sh.On(to) || p.alive(sh.Replicas) < len(sh.Replicas) {
+			if p.taken[sh.ID] || !sh.On(from) || sh.On(to) || p.countAlive(sh.Replicas) < len(sh.Replicas) {
 				continue
 			}
 			if found == nil || found.Replicas[0] == from { // Prefer a shard that the node does not lead.
@@ -260,7 +260,7 @@ func (p *plan) balanceReplicas() {
 			return
 		}
 		p.load[from]--
-		p.begin(found, to, from)
+		p.beginMove(found, to, from)
 	}
 }
 
@@ -268,13 +268,13 @@ func (p *plan) balanceReplicas() {
 // takes the first step of the shortest chain of transfers between such nodes, so the next call
 // finds a shorter chain.
 func (p *plan) balanceLeaders() {
-	top := most(p.leads)
+	top := mostLoaded(p.leads)
 	if top == "" {
 		return
 	}
 	var queue []string
 	first := map[string]Step{} // first step of the chain to each node
-	for _, name := range sorted(p.leads) {
+	for _, name := range sortedNodes(p.leads) {
 		if p.leads[name] == p.leads[top] {
 			first[name] = Step{}
 			queue = append(queue, name)
@@ -285,7 +285,7 @@ func (p *plan) balanceLeaders() {
 		queue = queue[1:]
 		for i := range p.Shards {
 			sh := &p.Shards[i]
-			if p.taken[sh.ID] || len(sh.Replicas) == 0 || sh.Replicas[0] != node || p.alive(sh.Replicas) < len(sh.Replicas) {
+			if p.taken[sh.ID] || len(sh.Replicas) == 0 || sh.Replicas[0] != node || p.countAlive(sh.Replicas) < len(sh.Replicas) {
 				continue
 			}
 			for _, next := range sh.Replicas[1:] {
@@ -298,7 +298,7 @@ func (p *plan) balanceLeaders() {
 					step = Step{Shard: sh.ID, Node: next, Do: Lead}
 				}
 				if n <= p.leads[top]-2 {
-					p.add(step)
+					p.addStep(step)
 					return
 				}
 				first[next] = step
@@ -308,19 +308,19 @@ func (p *plan) balanceLeaders() {
 	}
 }
 
-func hosts(sh *catalog.Shard) []string {
+func hostingNodes(sh *catalog.Shard) []string {
 	if sh.Learner == "" {
 		return sh.Replicas
 	}
 	return append(slices.Clone(sh.Replicas), sh.Learner)
 }
 
-func without(replicas []string, node string) []string {
+func withoutNode(replicas []string, node string) []string {
 	return slices.DeleteFunc(slices.Clone(replicas), func(r string) bool { return r == node })
 }
 
-// sorted returns the keys of counts in order.
-func sorted(counts map[string]int) []string {
+// sortedNodes returns the keys of counts in order.
+func sortedNodes(counts map[string]int) []string {
 	names := make([]string, 0, len(counts))
 	for name := range counts {
 		names = append(names, name)
@@ -329,9 +329,9 @@ func sorted(counts map[string]int) []string {
 	return names
 }
 
-// least returns the node with the smallest count that is not in without, or "" if there is none.
+// leastLoaded returns the node with the smallest count that is not in without, or "" if there is none.
 // Ties are broken by name.
-func least(counts map[string]int, without []string) string {
+func leastLoaded(counts map[string]int, without []string) string {
 	best := ""
 	for name, n := range counts {
 		if slices.Contains(without, name) {
@@ -344,8 +344,8 @@ func least(counts map[string]int, without []string) string {
 	return best
 }
 
-// most returns the node with the largest count, or "" if there is none. Ties are broken by name.
-func most(counts map[string]int) string {
+// mostLoaded returns the node with the largest count, or "" if there is none. Ties are broken by name.
+func mostLoaded(counts map[string]int) string {
 	best := ""
 	for name, n := range counts {
 		if best == "" || cmp.Or(-cmp.Compare(n, counts[best]), cmp.Compare(name, best)) < 0 {

@@ -16,8 +16,8 @@ type Goal struct {
 	StorageNodes int
 }
 
-// storage returns the sorted names of the nodes that may receive replicas.
-func storage(nodes []*catalog.Node) []string {
+// eligibleStorageNodes returns the sorted names of the nodes that may receive replicas.
+func eligibleStorageNodes(nodes []*catalog.Node) []string {
 	var names []string
 	for _, n := range nodes {
 		if n.Hosts(catalog.RoleStorage) && n.State == catalog.Serving && !n.Decommissioning {
@@ -32,7 +32,7 @@ func storage(nodes []*catalog.Node) []string {
 // gets the goal's number of replicas, limited by the number of nodes. The counts of replicas and of
 // initial leaders per node differ by at most one.
 func First(g Goal, nodes []*catalog.Node) []catalog.Shard {
-	names := storage(nodes)
+	names := eligibleStorageNodes(nodes)
 	if len(names) < max(g.StorageNodes, 1) {
 		return nil
 	}

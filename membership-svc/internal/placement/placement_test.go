@@ -253,7 +253,7 @@ func TestShardsMoveWhateverHappens(t *testing.T) {
 		}
 		for _, sh := range w.shards {
 			for _, r := range sh.Replicas {
-				if slices.ContainsFunc(w.nodes, func(n *catalog.Node) bool { return n.Name == r && n.Decommissioning }) || busy(&sh) {
+				if slices.ContainsFunc(w.nodes, func(n *catalog.Node) bool { return n.Name == r && n.Decommissioning }) || isMovingOrSplitting(&sh) {
 					rt.Fatalf("%s: %s is to be empty", show(w.shards), r)
 				}
 			}

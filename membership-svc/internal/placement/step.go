@@ -41,7 +41,7 @@ func Apply(shards []catalog.Shard, s Step) (next []catalog.Shard, ok bool) {
 	sh := &next[i]
 	others := slices.DeleteFunc(slices.Clone(sh.Replicas), func(r string) bool { return r == s.Node })
 	switch {
-	case s.Do == Begin && !busy(sh) && !sh.On(s.Node) && (s.From == "" || sh.On(s.From)):
+	case s.Do == Begin && !isMovingOrSplitting(sh) && !sh.On(s.Node) && (s.From == "" || sh.On(s.From)):
 		sh.Learner, sh.Leaving = s.Node, s.From
 	case s.Do == Finish && sh.Learner == s.Node:
 		sh.Learner = ""
@@ -54,7 +54,7 @@ func Apply(shards []catalog.Shard, s Step) (next []catalog.Shard, ok bool) {
 		sh.Leaving = ""
 		sh.Replicas = others
 	case s.Do == Split && sh.Split != nil:
-		lower, upper := halves(sh)
+		lower, upper := splitHalves(sh)
 		next[i] = lower
 		return slices.Insert(next, i+1, upper), true
 	default:
@@ -63,12 +63,14 @@ func Apply(shards []catalog.Shard, s Step) (next []catalog.Shard, ok bool) {
 	return next, true
 }
 
-// busy reports whether a move or a split of the shard is under way.
-func busy(sh *catalog.Shard) bool { return sh.Learner != "" || sh.Leaving != "" || sh.Split != nil }
+// isMovingOrSplitting reports whether a move or a split of the shard is under way.
+func isMovingOrSplitting(sh *catalog.Shard) bool {
+	return sh.Learner != "" || sh.Leaving != "" || sh.Split != nil
+}
 
-// halves returns the two shards that result from a split. They start with the same replicas as
+// splitHalves returns the two shards that result from a split. They start with the same replicas as
 // their parent.
-func halves(sh *catalog.Shard) (lower, upper catalog.Shard) {
+func splitHalves(sh *catalog.Shard) (lower, upper catalog.Shard) {
 	lower = catalog.Shard{
 		ID: sh.Split.Lower, First: sh.First, Last: sh.Split.At - 1, Epoch: sh.Epoch + 1, Replicas: slices.Clone(sh.Replicas), Parent: sh.ID,
 	}
