@@ -51,7 +51,7 @@ func (f Files) Lost() (string, error) {
 	if err != nil && !errors.Is(err, fs.ErrNotExist) {
 		return "", err
 	}
-	if marked, err := f.marked(); err != nil || !marked {
+	if marked, err := f.hasMarker(); err != nil || !marked {
 		return "", err
 	}
 	return filepath.Dir(f.Log), nil
@@ -67,8 +67,8 @@ func (f Files) CheckKey(registered, own string) error {
 		WithHint("Restore the directory from a copy.")
 }
 
-// marked reports whether any service has written a marker.
-func (f Files) marked() (bool, error) {
+// hasMarker reports whether any service has written a marker.
+func (f Files) hasMarker() (bool, error) {
 	entries, err := os.ReadDir(filepath.Dir(f.Marker))
 	if errors.Is(err, fs.ErrNotExist) {
 		return false, nil

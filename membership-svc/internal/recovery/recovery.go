@@ -53,11 +53,11 @@ func (r *Report) Err() error {
 	return dberr.New(dberr.DataCorrupted, "the catalog contradicts itself: %s", strings.Join(r.Fatal, "; "))
 }
 
-func (r *Report) fatal(format string, args ...any) {
+func (r *Report) addFatal(format string, args ...any) {
 	r.Fatal = append(r.Fatal, fmt.Sprintf(format, args...))
 }
 
-func (r *Report) dangling(format string, args ...any) {
+func (r *Report) addDangling(format string, args ...any) {
 	r.Dangling = append(r.Dangling, fmt.Sprintf(format, args...))
 }
 
@@ -65,12 +65,12 @@ func (r *Report) dangling(format string, args ...any) {
 func Check(s *metagroup.State) *Report {
 	r := &Report{}
 	if err := catalog.CheckShards(s.Catalog.Shards()); err != nil {
-		r.fatal("%v", err)
+		r.addFatal("%v", err)
 	}
 	for _, sh := range s.Catalog.Shards() {
 		for _, n := range sh.Replicas {
 			if s.Catalog.Node(n) == nil {
-				r.dangling("shard %d has a replica on node %q, which is not registered", sh.ID, n)
+				r.addDangling("shard %d has a replica on node %q, which is not registered", sh.ID, n)
 			}
 		}
 	}
@@ -79,19 +79,19 @@ func Check(s *metagroup.State) *Report {
 	existing := s.Catalog.Targets()
 	for _, x := range catalog.Changes(nil, s.Catalog) {
 		if id := x.ID(); id != 0 {
-			r.id(s, ids, id, x.Kind+" "+x.Key)
+			r.checkID(s, ids, id, x.Kind+" "+x.Key)
 		}
 		r.checkReferences(s.Catalog, existing, x)
 	}
 	for _, c := range s.Catalog.AllCollections() {
-		r.collection(s, c, ids, names)
+		r.checkCollection(s, c, ids, names)
 	}
 	for _, j := range s.JobList() {
 		if s.Catalog.Collection(j.Collection) == nil {
-			r.dangling("schema change %d refers to collection %d, which no longer exists", j.ID, j.Collection)
+			r.addDangling("schema change %d refers to collection %d, which no longer exists", j.ID, j.Collection)
 		}
 		if j.ID >= s.Counters.NextJob {
-			r.fatal("schema change %d has an ID that was never allocated", j.ID)
+			r.addFatal("schema change %d has an ID that was never allocated", j.ID)
 		}
 	}
 	return r
@@ -107,74 +107,74 @@ func (r *Report) checkReferences(s *catalog.Snapshot, existing catalog.Targets, 
 	if e, ok := x.Entity(); ok {
 		subject = fmt.Sprintf("%s %q", e.Type, e.Name)
 		if e.Owner != "" && s.User(e.Owner) == nil {
-			r.dangling("%s (%d) belongs to %q, which does not exist", subject, e.ID, e.Owner)
+			r.addDangling("%s (%d) belongs to %q, which does not exist", subject, e.ID, e.Owner)
 		}
 	}
 	for _, d := range x.Dangling(existing) {
 		if d.Part != "" {
-			r.dangling("%s %q of %s: %s", d.Part, d.PartName, subject, describeMissing(d))
+			r.addDangling("%s %q of %s: %s", d.Part, d.PartName, subject, describeMissing(d))
 		} else {
-			r.dangling("%s: %s", subject, describeMissing(d))
+			r.addDangling("%s: %s", subject, describeMissing(d))
 		}
 	}
 }
 
-// id records an ID, and checks that it is unique and has been allocated.
-func (r *Report) id(s *metagroup.State, ids map[catalog.ID]string, id catalog.ID, who string) {
+// checkID records an ID, and checks that it is unique and has been allocated.
+func (r *Report) checkID(s *metagroup.State, ids map[catalog.ID]string, id catalog.ID, who string) {
 	if other, ok := ids[id]; ok {
-		r.fatal("%s and %s have the same ID %d", other, who, id)
+		r.addFatal("%s and %s have the same ID %d", other, who, id)
 	}
 	ids[id] = who
 	if id >= s.Counters.NextID {
-		r.fatal("%s has ID %d, which was never allocated", who, id)
+		r.addFatal("%s has ID %d, which was never allocated", who, id)
 	}
 }
 
-func (r *Report) collection(s *metagroup.State, c *catalog.Collection, ids map[catalog.ID]string, names map[[2]string]string) {
+func (r *Report) checkCollection(s *metagroup.State, c *catalog.Collection, ids map[catalog.ID]string, names map[[2]string]string) {
 	who := fmt.Sprintf("collection %q (%d)", c.Name, c.ID)
 	if c.Life == catalog.InUse {
 		key := [2]string{c.Schema, c.Name}
 		if other, ok := names[key]; ok {
-			r.fatal("%s and %s have the same name", other, who)
+			r.addFatal("%s and %s have the same name", other, who)
 		}
 		names[key] = who
 	}
 	if p := s.Catalog.Previous(c.ID); p != nil && p.Version >= c.Version {
-		r.fatal("%s has version %d after version %d", who, c.Version, p.Version)
+		r.addFatal("%s has version %d after version %d", who, c.Version, p.Version)
 	}
 	var columns []uint32
 	for _, col := range c.Columns {
 		if slices.Contains(columns, col.ID) || col.ID == catalog.RowID || col.ID >= c.NextColumn {
-			r.fatal("%s: column %q has ID %d, which is duplicate or unallocated", who, col.Name, col.ID)
+			r.addFatal("%s: column %q has ID %d, which is duplicate or unallocated", who, col.Name, col.ID)
 		}
 		columns = append(columns, col.ID)
 	}
 	has := func(id uint32) bool { return id == catalog.RowID && c.HiddenKey || slices.Contains(columns, id) }
 	if len(c.PrimaryKey) == 0 && !c.IsSequence() {
-		r.fatal("%s has no key", who)
+		r.addFatal("%s has no key", who)
 	}
 	for _, id := range c.PrimaryKey {
 		if !has(id) {
-			r.fatal("%s: its key names column %d, which it does not have", who, id)
+			r.addFatal("%s: its key names column %d, which it does not have", who, id)
 		}
 	}
 	for _, id := range c.PartitionBy {
 		if !c.IsKey(id) {
-			r.fatal("%s is partitioned by column %d, which is not in its key", who, id)
+			r.addFatal("%s is partitioned by column %d, which is not in its key", who, id)
 		}
 	}
 	if !c.HiddenKey {
 		// A table copy in progress shares only index IDs with its original.
-		r.id(s, ids, c.PrimaryKeyID, "key of "+who)
+		r.checkID(s, ids, c.PrimaryKeyID, "key of "+who)
 	}
 	for _, ix := range c.Indexes {
 		for _, p := range ix.Parts {
 			if p.Column != 0 && !has(p.Column) {
-				r.fatal("%s: index %q names column %d, which it does not have", who, ix.Name, p.Column)
+				r.addFatal("%s: index %q names column %d, which it does not have", who, ix.Name, p.Column)
 			}
 		}
 		if ix.ID >= s.Counters.NextID {
-			r.fatal("%s: index %q has ID %d, which was never allocated", who, ix.Name, ix.ID)
+			r.addFatal("%s: index %q has ID %d, which was never allocated", who, ix.Name, ix.ID)
 		}
 	}
 }
