@@ -28,13 +28,13 @@ func (b *changeBuilder) alterCollection(x *catalog.AlterCollection) error {
 	if addedForeignKey(x) != nil {
 		return b.addForeignKey(c, &change)
 	}
-	if rewrites(x) {
-		return b.rewrite(c, &change)
+	if needsRewrite(x) {
+		return b.beginRewrite(c, &change)
 	}
-	n := next(c, func(*catalog.Collection) {})
+	n := nextVersion(c, func(*catalog.Collection) {})
 	stepwise := false
 	for i := range change.Actions {
-		if err := b.prepare(n, &change.Actions[i]); err != nil {
+		if err := b.prepareAction(n, &change.Actions[i]); err != nil {
 			return err
 		}
 		// An owner bypasses policies, so the shards must reject plans that were made for the previous
@@ -45,7 +45,7 @@ func (b *changeBuilder) alterCollection(x *catalog.AlterCollection) error {
 		}
 	}
 	if !stepwise || c.View != nil {
-		b.put(catalog.Collections.Put(n))
+		b.putRecord(catalog.Collections.Put(n))
 		return nil
 	}
 	j := &metagroup.Job{Collection: c.ID, Before: c, Change: catalog.Change{AlterCollection: &change}}
@@ -56,7 +56,7 @@ func (b *changeBuilder) alterCollection(x *catalog.AlterCollection) error {
 				WithHint("Use two statements.")
 		}
 	}
-	return b.start(j)
+	return b.startJob(j)
 }
 
 // namesOnly reports whether an action has no effect on writers.
@@ -73,7 +73,7 @@ func (b *changeBuilder) addDroppedSequences(c *catalog.Collection, x *catalog.Al
 		if _, err := publicColumn(c, a.DropColumn); err != nil { // The same statement adds the column.
 			return err
 		}
-		ids = owned(b.s, c.ID, a.DropColumn)
+		ids = ownedSequences(b.s, c.ID, a.DropColumn)
 		what := "column " + expr.QuoteIdent(c.Column(a.DropColumn).Name) + " of table " + expr.QuoteIdent(c.Name)
 		if err := b.checkSequencesUnused(what, ids, nil, a.DropColumn); err != nil {
 			return err
@@ -85,9 +85,9 @@ func (b *changeBuilder) addDroppedSequences(c *catalog.Collection, x *catalog.Al
 	return nil
 }
 
-// prepare validates action a against n and assigns its IDs. It then applies the action to n as far
+// prepareAction validates action a against n and assigns its IDs. It then applies the action to n as far
 // as later actions of the same statement need to see it.
-func (b *changeBuilder) prepare(n *catalog.Collection, a *catalog.Action) error {
+func (b *changeBuilder) prepareAction(n *catalog.Collection, a *catalog.Action) error {
 	if err := checkExactlyOneField("an action of ALTER", a); err != nil {
 		return err
 	}
@@ -146,7 +146,7 @@ func (b *changeBuilder) prepare(n *catalog.Collection, a *catalog.Action) error 
 		if n.HasConstraint(a.AddCheck.Name) {
 			return duplicateConstraint(n, a.AddCheck.Name)
 		}
-		a.AddCheck.ID, a.AddCheck.State = b.id(), ""
+		a.AddCheck.ID, a.AddCheck.State = b.allocateID(), ""
 	case a.SetNotNull != 0:
 		if _, err := publicColumn(n, a.SetNotNull); err != nil {
 			return err
@@ -182,8 +182,8 @@ func (b *changeBuilder) prepare(n *catalog.Collection, a *catalog.Action) error 
 			return dberr.New(dberr.FeatureNotSupported, "cannot change owner of sequence %q", n.Name).
 				WithDetail("Sequence %q is linked to table %q.", n.Name, b.s.Catalog.Collection(n.OwnedBy.Collection).Name)
 		}
-		for _, id := range owned(b.s, n.ID, 0) {
-			b.Records = append(b.Records, publish(id, func(n *catalog.Collection) { n.Owner = a.SetOwner })(b.s)...)
+		for _, id := range ownedSequences(b.s, n.ID, 0) {
+			b.Records = append(b.Records, publishEdit(id, func(n *catalog.Collection) { n.Owner = a.SetOwner })(b.s)...)
 		}
 	case a.SetType != nil:
 		if err := b.prepareType(n, a); err != nil {
@@ -280,7 +280,7 @@ func prepareDropColumn(n *catalog.Collection, id uint32) error {
 		return dberr.New(dberr.FeatureNotSupported, "column %q cannot be dropped: it is part of the primary key of %q", col.Name, n.Name)
 	}
 	for _, k := range n.Columns {
-		if k.Generated != nil && k.ID != id && uses(k.Generated, id) {
+		if k.Generated != nil && k.ID != id && usesColumn(k.Generated, id) {
 			return dberr.New(dberr.DependentObjectsStillExist, "cannot drop column %s of table %s because other objects depend on it", col.Name, n.Name).
 				WithDetail("column %s of table %s depends on column %s of table %s", k.Name, n.Name, col.Name, n.Name).
 				WithHint("Use DROP ... CASCADE to drop the dependent objects too.")
@@ -317,7 +317,7 @@ func applyAction(n *catalog.Collection, a *catalog.Action) {
 		n.Columns = slices.DeleteFunc(n.Columns, func(c catalog.Column) bool { return c.ID == a.DropColumn })
 		n.ForeignKeys = slices.DeleteFunc(slices.Clone(n.ForeignKeys), func(k catalog.ForeignKey) bool { return slices.Contains(k.Columns, a.DropColumn) })
 		n.Indexes = slices.DeleteFunc(n.Indexes, func(ix catalog.Index) bool { return indexUses(&ix, a.DropColumn) })
-		n.Checks = slices.DeleteFunc(n.Checks, func(k catalog.Check) bool { return uses(&k.Expr, a.DropColumn) })
+		n.Checks = slices.DeleteFunc(n.Checks, func(k catalog.Check) bool { return usesColumn(&k.Expr, a.DropColumn) })
 	case a.DropIndex != 0:
 		n.Indexes = slices.DeleteFunc(n.Indexes, func(ix catalog.Index) bool { return ix.ID == a.DropIndex })
 	case a.AdoptIndex != 0:
@@ -424,9 +424,9 @@ func withColumn(n *catalog.Collection, id uint32, f func(*catalog.Column)) {
 	}
 }
 
-// uses reports whether a stored expression refers to a column. An expression that cannot be decoded
+// usesColumn reports whether a stored expression refers to a column. An expression that cannot be decoded
 // is assumed to refer to every column.
-func uses(e *catalog.Expr, column uint32) bool {
+func usesColumn(e *catalog.Expr, column uint32) bool {
 	x, _, err := expr.Decode(e.Bound)
 	if err != nil || x == nil {
 		return true
@@ -438,9 +438,9 @@ func uses(e *catalog.Expr, column uint32) bool {
 
 func indexUses(ix *catalog.Index, column uint32) bool {
 	for _, p := range ix.Parts {
-		if p.Column == column || p.Expr != nil && uses(p.Expr, column) {
+		if p.Column == column || p.Expr != nil && usesColumn(p.Expr, column) {
 			return true
 		}
 	}
-	return ix.Where != nil && uses(ix.Where, column)
+	return ix.Where != nil && usesColumn(ix.Where, column)
 }

@@ -22,7 +22,7 @@ func alterSteps(j *metagroup.Job) []Step {
 	floor := []catalog.ID{id}
 	var steps []Step
 	if slices.ContainsFunc(actions, func(a catalog.Action) bool { return a.AddColumn != nil }) {
-		steps = append(steps, Step{Name: "write_only", Publish: publish(id, func(n *catalog.Collection) {
+		steps = append(steps, Step{Name: "write_only", Publish: publishEdit(id, func(n *catalog.Collection) {
 			for i := range actions {
 				if actions[i].AddColumn != nil {
 					addColumn(n, actions[i].AddColumn, catalog.WriteOnly)
@@ -31,7 +31,7 @@ func alterSteps(j *metagroup.Job) []Step {
 		}), RaiseMinVersion: floor})
 	}
 	if rows := rowsToCheck(j); rows != nil {
-		steps = append(steps, Step{Name: "validating", Publish: publish(id, func(n *catalog.Collection) {
+		steps = append(steps, Step{Name: "validating", Publish: publishEdit(id, func(n *catalog.Collection) {
 			for i := range actions {
 				enforceForNewRows(n, &actions[i])
 			}
@@ -39,10 +39,10 @@ func alterSteps(j *metagroup.Job) []Step {
 	}
 	for i := range actions {
 		if k := before.ForeignKeyNamed(actions[i].ValidateForeignKey); k != nil {
-			steps = append(steps, Step{Name: "validating " + k.Name, Publish: nothing, Work: []Work{&CheckReferences{id, k.ID}}})
+			steps = append(steps, Step{Name: "validating " + k.Name, Publish: publishNothing, Work: []Work{&CheckReferences{id, k.ID}}})
 		}
 	}
-	after := next(before, func(n *catalog.Collection) {
+	after := nextVersion(before, func(n *catalog.Collection) {
 		for i := range actions {
 			applyAction(n, &actions[i])
 		}
@@ -60,26 +60,26 @@ func alterSteps(j *metagroup.Job) []Step {
 		}
 	}
 	if len(columns)+len(indexes) > 0 {
-		steps = append(steps, Step{Name: "hiding", Publish: publish(id, func(n *catalog.Collection) {
+		steps = append(steps, Step{Name: "hiding", Publish: publishEdit(id, func(n *catalog.Collection) {
 			for _, col := range columns {
 				withColumn(n, col, func(c *catalog.Column) {
 					c.State, c.NotNull, c.NotNullState = catalog.WriteOnly, false, ""
 				})
 			}
 			n.Checks = slices.DeleteFunc(n.Checks, func(k catalog.Check) bool {
-				return constraintName(after, k.ID) == nil && !narrows(actions, after, k.ID)
+				return constraintName(after, k.ID) == nil && !isNarrowingCheck(actions, after, k.ID)
 			})
 			n.ForeignKeys = slices.DeleteFunc(n.ForeignKeys, func(k catalog.ForeignKey) bool { return constraintName(after, k.ID) == nil })
 			indexState(n, indexes, catalog.WriteOnly)
 		}), RaiseMinVersion: floor, Final: true})
 	}
 	if len(indexes) > 0 {
-		steps = append(steps, Step{Name: "delete_only", Publish: publish(id, func(n *catalog.Collection) {
+		steps = append(steps, Step{Name: "delete_only", Publish: publishEdit(id, func(n *catalog.Collection) {
 			indexState(n, indexes, catalog.DeleteOnly)
 		}), RaiseMinVersion: floor, Final: true})
 	}
 	drops := j.Change.AlterCollection.Drops
-	done := publish(id, func(n *catalog.Collection) {
+	done := publishEdit(id, func(n *catalog.Collection) {
 		if adoptDescriptor(n, after); actions[0].PutPolicy != nil || actions[0].DropPolicy != 0 {
 			n.Policies = after.Policies
 		}
@@ -87,12 +87,12 @@ func alterSteps(j *metagroup.Job) []Step {
 	steps = append(steps, Step{Name: "public", Publish: func(s *metagroup.State) []metagroup.Record {
 		records := done(s)
 		for _, seq := range drops {
-			records = append(records, publish(seq, func(n *catalog.Collection) { n.Life = catalog.Dropping })(s)...)
+			records = append(records, publishEdit(seq, func(n *catalog.Collection) { n.Life = catalog.Dropping })(s)...)
 		}
 		return records
 	}, RaiseMinVersion: append(floor, drops...), Complete: true, Final: true})
 	if len(indexes) > 0 {
-		steps = append(steps, Step{Name: "remove the entries", Publish: nothing, Work: removeEntries(before, indexes), Final: true})
+		steps = append(steps, Step{Name: "remove the entries", Publish: publishNothing, Work: removeEntries(before, indexes), Final: true})
 	}
 	for _, seq := range drops {
 		steps = append(steps, removeSteps(seq)...)
@@ -180,12 +180,12 @@ func rowsToCheck(j *metagroup.Job) *CheckRows {
 // IDs are not reused, because rows may hold values under them.
 func undoAlter(j *metagroup.Job) []Step {
 	id := j.Collection
-	restore := publish(id, func(n *catalog.Collection) { adoptDescriptor(n, j.Before) })
+	restore := publishEdit(id, func(n *catalog.Collection) { adoptDescriptor(n, j.Before) })
 	return []Step{{
 		Name: "as before", Publish: func(s *metagroup.State) []metagroup.Record {
 			records := restore(s)
 			for _, sequence := range identitySequences(j) {
-				records = append(records, forget(sequence)(s)...) // No value has been allocated from it.
+				records = append(records, publishRemoval(sequence)(s)...) // No value has been allocated from it.
 			}
 			return records
 		},

@@ -14,12 +14,12 @@ func (b *changeBuilder) auditTable(x *catalog.AuditTable) error {
 	if err := checkAuditLevel(string(x.Level)); err != nil {
 		return dberr.Wrap(err, dberr.InvalidParameterValue, "invalid audit level %q", x.Level)
 	}
-	c, err := b.current(x.Collection)
+	c, err := b.idleCollection(x.Collection)
 	if err == nil && x.Level != catalog.AuditNone {
 		err = c.CheckFeature(catalog.FeatureAudit)
 	}
 	if err == nil {
-		b.put(catalog.Collections.Put(next(c, func(n *catalog.Collection) { n.Audit = x.Level })))
+		b.putRecord(catalog.Collections.Put(nextVersion(c, func(n *catalog.Collection) { n.Audit = x.Level })))
 	}
 	return err
 }

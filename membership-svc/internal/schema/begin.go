@@ -26,8 +26,8 @@ type BusyError struct{ Job uint64 }
 // Error names the blocking job.
 func (e *BusyError) Error() string { return fmt.Sprintf("schema change %d is in progress", e.Job) }
 
-// begin implements Begin without regard to uncommitted DDL.
-func begin(s *metagroup.State, c *catalog.Change, now time.Time) (*Started, error) {
+// beginChange implements Begin without regard to uncommitted DDL.
+func beginChange(s *metagroup.State, c *catalog.Change, now time.Time) (*Started, error) {
 	if err := checkExactlyOneField("a change of the catalog", c); err != nil {
 		return nil, err
 	}
@@ -53,17 +53,17 @@ func begin(s *metagroup.State, c *catalog.Change, now time.Time) (*Started, erro
 	case c.AlterSchema != nil:
 		err = b.alterSchema(c.AlterSchema)
 	case c.PutUser != nil:
-		err = b.record(catalog.Users.Put(&c.PutUser.User))
+		err = b.applyRecord(catalog.Users.Put(&c.PutUser.User))
 	case c.Rights != nil:
-		err = b.rights(c.Rights)
+		err = b.changePrivileges(c.Rights)
 	case c.PutSetting != nil:
-		err = b.record(catalog.Settings.Put((*catalog.Setting)(c.PutSetting)))
+		err = b.applyRecord(catalog.Settings.Put((*catalog.Setting)(c.PutSetting)))
 	case c.Comment != nil:
-		err = b.comment(c.Comment)
+		err = b.setComment(c.Comment)
 	case c.AuditTable != nil:
 		err = b.auditTable(c.AuditTable)
 	case c.Record != nil:
-		err = b.record(*c.Record)
+		err = b.applyRecord(*c.Record)
 	}
 	if err != nil {
 		return nil, err
@@ -80,7 +80,7 @@ func begin(s *metagroup.State, c *catalog.Change, now time.Time) (*Started, erro
 		return nil, err
 	}
 	if b.counters != s.Counters {
-		b.put(metagroup.IDs.Put(&b.counters))
+		b.putRecord(metagroup.IDs.Put(&b.counters))
 	}
 	return &b.Started, nil
 }
@@ -107,17 +107,17 @@ type changeBuilder struct {
 	created  int64
 }
 
-func (b *changeBuilder) put(r metagroup.Record) { b.Records = append(b.Records, r) }
+func (b *changeBuilder) putRecord(r metagroup.Record) { b.Records = append(b.Records, r) }
 
-// id allocates an ID. IDs are never reused.
-func (b *changeBuilder) id() catalog.ID {
+// allocateID allocates an ID. IDs are never reused.
+func (b *changeBuilder) allocateID() catalog.ID {
 	id := b.counters.NextID
 	b.counters.NextID++
 	return id
 }
 
-// start creates a job and publishes its first step in the same entry.
-func (b *changeBuilder) start(j *metagroup.Job) error {
+// startJob creates a job and publishes its first step in the same entry.
+func (b *changeBuilder) startJob(j *metagroup.Job) error {
 	j.ID = b.counters.NextJob
 	b.counters.NextJob++
 	j.Step, j.Created = 1, b.created
@@ -126,13 +126,13 @@ func (b *changeBuilder) start(j *metagroup.Job) error {
 		return err
 	}
 	b.Records = append(b.Records, steps[0].Records(b.s, 0)...)
-	b.put(metagroup.Jobs.Put(j))
+	b.putRecord(metagroup.Jobs.Put(j))
 	b.Jobs = append(b.Jobs, j.ID)
 	return nil
 }
 
-// current returns a collection, provided that it is in use and has no running job.
-func (b *changeBuilder) current(id catalog.ID) (*catalog.Collection, error) {
+// idleCollection returns a collection, provided that it is in use and has no running job.
+func (b *changeBuilder) idleCollection(id catalog.ID) (*catalog.Collection, error) {
 	if j := b.s.JobOf(id); j != nil {
 		return nil, &BusyError{Job: j.ID}
 	}
@@ -146,7 +146,7 @@ func (b *changeBuilder) current(id catalog.ID) (*catalog.Collection, error) {
 // currentAtVersion is like current, but also checks that the collection has the version on which
 // the change was based.
 func (b *changeBuilder) currentAtVersion(id catalog.ID, version uint32) (*catalog.Collection, error) {
-	c, err := b.current(id)
+	c, err := b.idleCollection(id)
 	if err != nil {
 		return nil, err
 	}
@@ -160,7 +160,7 @@ func (b *changeBuilder) currentAtVersion(id catalog.ID, version uint32) (*catalo
 // it follows other changes of the same statement.
 func (b *changeBuilder) currentAtOptionalVersion(id catalog.ID, version uint32) (*catalog.Collection, error) {
 	if version == 0 {
-		return b.current(id)
+		return b.idleCollection(id)
 	}
 	return b.currentAtVersion(id, version)
 }
@@ -191,13 +191,13 @@ const (
 	MinGCWindow     = time.Minute
 )
 
-func (b *changeBuilder) comment(x *catalog.Comment) error {
-	c, err := b.current(x.Collection)
+func (b *changeBuilder) setComment(x *catalog.Comment) error {
+	c, err := b.idleCollection(x.Collection)
 	if err != nil {
 		return err
 	}
 	var of *string
-	n := next(c, func(n *catalog.Collection) {
+	n := nextVersion(c, func(n *catalog.Collection) {
 		if of = commentOf(n, x); of != nil {
 			*of = x.Text
 		}
@@ -205,7 +205,7 @@ func (b *changeBuilder) comment(x *catalog.Comment) error {
 	if of == nil {
 		return errSchemaChanged("the commented object in table %q no longer exists", c.Name)
 	}
-	b.put(catalog.Collections.Put(n))
+	b.putRecord(catalog.Collections.Put(n))
 	return nil
 }
 
@@ -248,9 +248,9 @@ func commentOf(n *catalog.Collection, x *catalog.Comment) *string {
 	return nil
 }
 
-// next returns the next version of c, as modified by edit. edit may change elements of the slices
+// nextVersion returns the next version of c, as modified by edit. edit may change elements of the slices
 // that are cloned here. Data behind pointers is shared with c.
-func next(c *catalog.Collection, edit func(n *catalog.Collection)) *catalog.Collection {
+func nextVersion(c *catalog.Collection, edit func(n *catalog.Collection)) *catalog.Collection {
 	n := *c
 	n.Columns = slices.Clone(c.Columns)
 	n.PrimaryKey = slices.Clone(c.PrimaryKey)

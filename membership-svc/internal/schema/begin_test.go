@@ -231,7 +231,7 @@ func TestUniqueConstraintsAreNamedAndCommentedOn(t *testing.T) {
 
 func TestRenamedForeignKeysKeepTheirNameInOlderVersions(t *testing.T) {
 	old := &catalog.Collection{ForeignKeys: []catalog.ForeignKey{{ID: 5, Name: "a"}}}
-	n := next(old, func(n *catalog.Collection) {
+	n := nextVersion(old, func(n *catalog.Collection) {
 		applyAction(n, &catalog.Action{RenameConstraint: &catalog.Rename{ID: 5, To: "b"}})
 	})
 	if old.ForeignKeys[0].Name != "a" || n.ForeignKeys[0].Name != "b" {
@@ -287,7 +287,7 @@ func TestNamesAreChosenAsPostgreSQLDoes(t *testing.T) {
 		c := s.Catalog.Lookup("public", "t")
 		s = finish(t, s, &catalog.Change{CreateIndex: &catalog.CreateIndex{Collection: c.ID, Version: c.Version,
 			Index: catalog.Index{Parts: []catalog.IndexPart{{Column: 2}}}}})
-		if !taken(s, "public", want) {
+		if !isNameTaken(s, "public", want) {
 			t.Errorf("no index is named %s: %+v", want, s.Catalog.Lookup("public", "t").Indexes)
 		}
 	}
@@ -339,7 +339,7 @@ func TestCompatibleTypes(t *testing.T) {
 		{value.Of(value.Bpchar).WithMod(9), value.Of(value.Bpchar).WithMod(14), false},
 		{value.ArrayOf(value.Varchar).WithMod(9), value.ArrayOf(value.Varchar).WithMod(14), true}, {value.ArrayOf(value.Int4), value.ArrayOf(value.Int8), false},
 	} {
-		if got := compatible(c.from, c.to); got != c.want {
+		if got := isBinaryCompatible(c.from, c.to); got != c.want {
 			t.Errorf("%+v to %+v: got %v, want %v", c.from, c.to, got, c.want)
 		}
 	}

@@ -31,10 +31,10 @@ func (b *changeBuilder) prepareType(n *catalog.Collection, a *catalog.Action) er
 				ix.Parts, ix.Where = x.Indexes[i].Parts, x.Indexes[i].Where
 			}
 		}
-	case compatible(col.Type, x.Type):
+	case isBinaryCompatible(col.Type, x.Type):
 		x.Fits = nil
-	case x.Fits != nil && compatible(col.Type, x.Type.Bare()):
-		x.Fits = &catalog.Check{ID: b.id(), Name: chooseName(col.Name, "fits", n.HasConstraint), Expr: x.Fits.Expr, State: catalog.WriteOnly}
+	case x.Fits != nil && isBinaryCompatible(col.Type, x.Type.Bare()):
+		x.Fits = &catalog.Check{ID: b.allocateID(), Name: chooseName(col.Name, "fits", n.HasConstraint), Expr: x.Fits.Expr, State: catalog.WriteOnly}
 	default:
 		return NeedsRewrite(col)
 	}
@@ -47,34 +47,34 @@ func NeedsRewrite(col *catalog.Column) error {
 	return dberr.New(dberr.FeatureNotSupported, "type of column %q cannot be changed: its stored values would have to be rewritten", col.Name)
 }
 
-// narrows reports whether a check is the temporary constraint that enforces a column's new, shorter
+// isNarrowingCheck reports whether a check is the temporary constraint that enforces a column's new, shorter
 // type.
-func narrows(actions []catalog.Action, after *catalog.Collection, check catalog.ID) bool {
+func isNarrowingCheck(actions []catalog.Action, after *catalog.Collection, check catalog.ID) bool {
 	return slices.ContainsFunc(actions, func(a catalog.Action) bool {
 		x := a.SetType
 		return x != nil && x.Fits != nil && x.Fits.ID == check && after.Column(x.Column) != nil
 	})
 }
 
-// compatible reports whether every stored value of type from is a valid value of type to without
+// isBinaryCompatible reports whether every stored value of type from is a valid value of type to without
 // conversion, both in rows and in keys.
-func compatible(from, to value.Type) bool {
+func isBinaryCompatible(from, to value.Type) bool {
 	if from == to {
 		return true
 	}
 	if from.Kind == value.Array || to.Kind == value.Array {
-		return from.Kind == to.Kind && from.Elem == to.Elem && from.Ref == to.Ref && widens(from.Elem, from, to)
+		return from.Kind == to.Kind && from.Elem == to.Elem && from.Ref == to.Ref && widensModifier(from.Elem, from, to)
 	}
 	if from.Kind == to.Kind {
-		return from.Ref == to.Ref && widens(from.Kind, from, to)
+		return from.Ref == to.Ref && widensModifier(from.Kind, from, to)
 	}
 	text := func(k value.Kind) bool { return k == value.Text || k == value.Varchar }
 	return text(from.Kind) && text(to.Kind) && (to.Typmod() < 0 || from.Typmod() >= 0 && to.Typmod() >= from.Typmod())
 }
 
-// widens reports whether the type modifier of to accepts every value that the modifier of from
+// widensModifier reports whether the type modifier of to accepts every value that the modifier of from
 // accepts.
-func widens(k value.Kind, from, to value.Type) bool {
+func widensModifier(k value.Kind, from, to value.Type) bool {
 	a, b := from.Typmod(), to.Typmod()
 	if a == b {
 		return true

@@ -17,7 +17,7 @@ const (
 )
 
 func (b *changeBuilder) createCollection(x *catalog.CreateCollection) error {
-	c := next(&x.Collection, func(n *catalog.Collection) { n.Version = 1 })
+	c := nextVersion(&x.Collection, func(n *catalog.Collection) { n.Version = 1 })
 	if err := b.inSchema(c.Schema); err != nil {
 		return err
 	}
@@ -27,7 +27,7 @@ func (b *changeBuilder) createCollection(x *catalog.CreateCollection) error {
 		}
 		return err
 	}
-	c.ID, c.Origin, c.Life, c.Closed = b.id(), 0, catalog.InUse, false
+	c.ID, c.Origin, c.Life, c.Closed = b.allocateID(), 0, catalog.InUse, false
 	if !c.Engine.Known() {
 		return dberr.New(dberr.InvalidParameterValue, "unknown engine %q", c.Engine)
 	}
@@ -41,7 +41,7 @@ func (b *changeBuilder) createCollection(x *catalog.CreateCollection) error {
 		if err := b.defineSequence(c); err != nil {
 			return err
 		}
-		b.put(catalog.Collections.Put(c))
+		b.putRecord(catalog.Collections.Put(c))
 		return nil
 	}
 	if err := defineColumns(c); err != nil {
@@ -69,7 +69,7 @@ func (b *changeBuilder) createCollection(x *catalog.CreateCollection) error {
 		if same := c.CheckNamed(k.Name); same != k {
 			return duplicateConstraint(c, k.Name)
 		}
-		k.ID, k.State = b.id(), ""
+		k.ID, k.State = b.allocateID(), ""
 	}
 	for i := range c.Indexes {
 		ix := c.Indexes[i]
@@ -93,12 +93,12 @@ func (b *changeBuilder) createCollection(x *catalog.CreateCollection) error {
 		}
 	}
 	markReferenced(c, c.ForeignKeys)
-	if len(parents(c.ID, c.ForeignKeys)) > 0 {
+	if len(referencedTables(c.ID, c.ForeignKeys)) > 0 {
 		c.Closed = true
-		b.put(catalog.Collections.Put(c))
-		return b.start(&metagroup.Job{Collection: c.ID, Before: c, Change: catalog.Change{CreateCollection: x}})
+		b.putRecord(catalog.Collections.Put(c))
+		return b.startJob(&metagroup.Job{Collection: c.ID, Before: c, Change: catalog.Change{CreateCollection: x}})
 	}
-	b.put(catalog.Collections.Put(c))
+	b.putRecord(catalog.Collections.Put(c))
 	return nil
 }
 
@@ -176,7 +176,7 @@ func (b *changeBuilder) defineKey(c *catalog.Collection) error {
 			return dberr.New(dberr.InvalidTableDefinition, "PARTITION BY columns must be part of the primary key of table %q", c.Name)
 		}
 	}
-	used := func(n string) bool { return n == c.Name || taken(b.s, c.Schema, n) }
+	used := func(n string) bool { return n == c.Name || isNameTaken(b.s, c.Schema, n) }
 	if c.PrimaryKeyName == "" {
 		c.PrimaryKeyName = chooseName(c.Name, "pkey", used)
 	} else if err := checkName("constraint", c.PrimaryKeyName); err != nil {
@@ -184,7 +184,7 @@ func (b *changeBuilder) defineKey(c *catalog.Collection) error {
 	} else if used(c.PrimaryKeyName) {
 		return dberr.New(dberr.DuplicateTable, "relation %q already exists", c.PrimaryKeyName)
 	}
-	c.PrimaryKeyID = b.id()
+	c.PrimaryKeyID = b.allocateID()
 	return nil
 }
 
@@ -218,7 +218,7 @@ func (b *changeBuilder) defineIndex(c *catalog.Collection, ix *catalog.Index) er
 		}
 	}
 	used := func(n string) bool {
-		if n == c.Name || n == c.PrimaryKeyName || taken(b.s, c.Schema, n) {
+		if n == c.Name || n == c.PrimaryKeyName || isNameTaken(b.s, c.Schema, n) {
 			return true
 		}
 		return slices.ContainsFunc(c.Indexes, func(o catalog.Index) bool { return o.Name == n })
@@ -230,8 +230,8 @@ func (b *changeBuilder) defineIndex(c *catalog.Collection, ix *catalog.Index) er
 	} else if used(ix.Name) {
 		return dberr.New(dberr.DuplicateTable, "relation %q already exists", ix.Name)
 	}
-	if ix.ID = b.id(); ix.Unique {
-		ix.Keys = b.id()
+	if ix.ID = b.allocateID(); ix.Unique {
+		ix.Keys = b.allocateID()
 	}
 	return nil
 }

@@ -37,25 +37,25 @@ func Begin(s *metagroup.State, c *catalog.Change, now time.Time) (*Started, erro
 		return nil, catalog.ErrDraftAborted
 	}
 	for _, d := range catalog.Drafts.All(s.Catalog) {
-		if d.ID != own && depends(s, in.Change, d, now) {
+		if d.ID != own && dependsOnDraft(s, in.Change, d, now) {
 			return nil, d.ID.ErrHeld()
 		}
 	}
-	started, err := begin(s, in.Change, now)
+	started, err := beginChange(s, in.Change, now)
 	if err != nil || own == (catalog.DraftID{}) || len(started.Records) == 0 {
 		return started, err
 	}
-	return started, started.draft(s, in)
+	return started, started.addToDraft(s, in)
 }
 
-// depends reports whether a change touches a record that a draft has locked, or would have a
+// dependsOnDraft reports whether a change touches a record that a draft has locked, or would have a
 // different result if the draft were rolled back. Because of this check, no validation rule needs
 // to know about drafts.
-func depends(s *metagroup.State, c *catalog.Change, d *catalog.Draft, now time.Time) bool {
+func dependsOnDraft(s *metagroup.State, c *catalog.Change, d *catalog.Draft, now time.Time) bool {
 	outcome := func(over *catalog.Snapshot) (records []metagroup.Record, failure string) {
 		state := *s
 		state.Catalog = over
-		started, err := begin(&state, c, now)
+		started, err := beginChange(&state, c, now)
 		if err != nil {
 			return nil, err.Error()
 		}
@@ -104,9 +104,9 @@ func changesOf(from, to *metagroup.State) []metagroup.Record {
 	return slices.DeleteFunc(catalog.Changes(from.Catalog, to.Catalog), func(r metagroup.Record) bool { return r.Kind == catalog.Previous.Name() })
 }
 
-// draft adds the change to a transaction's uncommitted DDL, and locks every record that the change
+// addToDraft adds the change to a transaction's uncommitted DDL, and locks every record that the change
 // and its jobs will touch.
-func (st *Started) draft(s *metagroup.State, in *catalog.Drafted) error {
+func (st *Started) addToDraft(s *metagroup.State, in *catalog.Drafted) error {
 	if in.Number < 1 || len(in.Draft.Savepoints) > maxMarks {
 		return dberr.New(dberr.ProgramLimitExceeded, "the transaction has more than %d savepoints between schema changes", maxMarks)
 	}

@@ -16,7 +16,7 @@ import (
 func Revert(s *metagroup.State, x *catalog.Revert) (records []metagroup.Record, err error) {
 	for _, h := range s.Catalog.RecordLocksOf(x.Draft) {
 		if r := h.At(x.Savepoint); r != nil {
-			records = append(records, restored(s.Catalog, r))
+			records = append(records, restoredRecord(s.Catalog, r))
 		}
 	}
 	return records, checkNoJobs(s, x.Draft)
@@ -27,16 +27,16 @@ func Revert(s *metagroup.State, x *catalog.Revert) (records []metagroup.Record, 
 func End(s *metagroup.State, id catalog.DraftID, commit uint64, now time.Time) ([]metagroup.Record, error) {
 	b := &changeBuilder{s: s, counters: s.Counters, created: now.UnixMicro()}
 	for _, h := range s.Catalog.RecordLocksOf(id) {
-		r := restored(s.Catalog, h.At(0))
+		r := restoredRecord(s.Catalog, h.At(0))
 		if commit != 0 {
-			r = committed(s.Catalog, h.At(0), commit)
+			r = committedRecord(s.Catalog, h.At(0), commit)
 		}
 		c, isCollection := r.Value.(*catalog.Collection)
 		if isCollection || commit == 0 { // Other records have their committed value already, and may be large.
-			b.put(r)
+			b.putRecord(r)
 		}
-		if b.put(catalog.RecordLocks.Drop(h.Key())); isCollection {
-			b.sweep(c, h.Indexes)
+		if b.putRecord(catalog.RecordLocks.Drop(h.Key())); isCollection {
+			b.startCleanupJob(c, h.Indexes)
 		}
 	}
 	return append(b.Records, catalog.Drafts.Drop(id.Key()), metagroup.IDs.Put(&b.counters)), checkNoJobs(s, id)
@@ -52,32 +52,32 @@ func checkNoJobs(s *metagroup.State, id catalog.DraftID) error {
 	return nil
 }
 
-// restored returns the record that restores an earlier value. A collection gets a new version,
+// restoredRecord returns the record that restores an earlier value. A collection gets a new version,
 // because versions only increase. A collection that did not exist before is marked for dropping,
 // because it may have rows by now.
-func restored(s *catalog.Snapshot, before *catalog.Record) metagroup.Record {
+func restoredRecord(s *catalog.Snapshot, before *catalog.Record) metagroup.Record {
 	was, _ := before.Value.(*catalog.Collection)
 	now, _ := s.Now(before).Value.(*catalog.Collection)
 	switch {
 	case now == nil:
 		return *before
 	case was == nil:
-		return catalog.Collections.Put(next(now, func(n *catalog.Collection) { n.Life = catalog.Dropping }))
+		return catalog.Collections.Put(nextVersion(now, func(n *catalog.Collection) { n.Life = catalog.Dropping }))
 	}
-	return catalog.Collections.Put(next(was, func(n *catalog.Collection) { n.Version = now.Version + 1 }))
+	return catalog.Collections.Put(nextVersion(was, func(n *catalog.Collection) { n.Version = now.Version + 1 }))
 }
 
-// committed returns a record as other transactions will see it. Table copies and new indexes
+// committedRecord returns a record as other transactions will see it. Table copies and new indexes
 // contain the transaction's rows at timestamps before its commit, so they must not be read at an
 // earlier timestamp. Each collection gets a new version, because other sessions have planned with
 // the old descriptor under the current version number.
-func committed(s *catalog.Snapshot, before *catalog.Record, commit uint64) metagroup.Record {
+func committedRecord(s *catalog.Snapshot, before *catalog.Record, commit uint64) metagroup.Record {
 	was, _ := before.Value.(*catalog.Collection)
 	now, _ := s.Now(before).Value.(*catalog.Collection)
 	if now == nil {
 		return s.Now(before)
 	}
-	return catalog.Collections.Put(next(now, func(n *catalog.Collection) {
+	return catalog.Collections.Put(nextVersion(now, func(n *catalog.Collection) {
 		if was == nil && n.Since != 0 {
 			n.Since = commit
 		}
@@ -89,10 +89,10 @@ func committed(s *catalog.Snapshot, before *catalog.Record, commit uint64) metag
 	}))
 }
 
-// sweep starts a job that removes the data that a draft has left behind in a collection. had holds
+// startCleanupJob starts a job that removes the data that a draft has left behind in a collection. had holds
 // every index that the collection had during the draft. The job's Before contains only the indexes
 // to remove and the Life.
-func (b *changeBuilder) sweep(c *catalog.Collection, had map[catalog.ID]catalog.ID) {
+func (b *changeBuilder) startCleanupJob(c *catalog.Collection, had map[catalog.ID]catalog.ID) {
 	left := &catalog.Collection{ID: c.ID, Life: c.Life}
 	for _, id := range slices.Sorted(maps.Keys(had)) {
 		if c.Index(id) == nil {
@@ -106,14 +106,14 @@ func (b *changeBuilder) sweep(c *catalog.Collection, had map[catalog.ID]catalog.
 
 // startSweep begins a job that removes the entries of left's indexes, and the rows if left is being dropped.
 func (b *changeBuilder) startSweep(left *catalog.Collection) {
-	b.put(metagroup.Jobs.Put(&metagroup.Job{ID: b.counters.NextJob, Collection: left.ID, Before: left, Sweeps: true, Step: 1, Created: b.created}))
+	b.putRecord(metagroup.Jobs.Put(&metagroup.Job{ID: b.counters.NextJob, Collection: left.ID, Before: left, Sweeps: true, Step: 1, Created: b.created}))
 	b.counters.NextJob++
 }
 
 // sweepSteps returns the steps of a cleanup job. They first raise the minimum schema version, which
 // waits until the transaction's intents are resolved.
 func sweepSteps(j *metagroup.Job) []Step {
-	steps := []Step{{Name: "remove the entries", Publish: nothing, RaiseMinVersion: []catalog.ID{j.Collection}, Complete: true, Final: true}}
+	steps := []Step{{Name: "remove the entries", Publish: publishNothing, RaiseMinVersion: []catalog.ID{j.Collection}, Complete: true, Final: true}}
 	for _, x := range j.Before.Indexes {
 		steps[0].Work = append(steps[0].Work, &RemoveEntries{j.Collection, x.ID, x.Keys})
 	}

@@ -11,7 +11,7 @@ import (
 func (b *changeBuilder) dropCollections(x *catalog.DropCollections) error {
 	all := slices.Clone(x.IDs)
 	for _, id := range x.IDs {
-		all = append(all, owned(b.s, id, 0)...)
+		all = append(all, ownedSequences(b.s, id, 0)...)
 	}
 	for _, id := range x.IDs {
 		c := b.s.Catalog.Collection(id)
@@ -26,7 +26,7 @@ func (b *changeBuilder) dropCollections(x *catalog.DropCollections) error {
 		if c.IsSequence() {
 			what = "sequence "
 		}
-		if err := b.checkSequencesUnused(what+expr.QuoteIdent(c.Name), append(owned(b.s, id, 0), id), all, 0); err != nil {
+		if err := b.checkSequencesUnused(what+expr.QuoteIdent(c.Name), append(ownedSequences(b.s, id, 0), id), all, 0); err != nil {
 			return err
 		}
 	}
@@ -35,10 +35,10 @@ func (b *changeBuilder) dropCollections(x *catalog.DropCollections) error {
 	}
 	return b.forEachCollection(all, func(c *catalog.Collection, id []catalog.ID) error {
 		if c.IsView() { // Shards store nothing for a view.
-			b.put(catalog.Collections.Drop(c.ID.Key()))
+			b.putRecord(catalog.Collections.Drop(c.ID.Key()))
 			return nil
 		}
-		return b.start(&metagroup.Job{
+		return b.startJob(&metagroup.Job{
 			Collection: c.ID, Before: c, Change: catalog.Change{DropCollections: &catalog.DropCollections{IDs: id}},
 		})
 	})
@@ -51,7 +51,7 @@ func (b *changeBuilder) forEachCollection(ids []catalog.ID, f func(c *catalog.Co
 		if slices.Contains(ids[:i], id) {
 			continue
 		}
-		c, err := b.current(id)
+		c, err := b.idleCollection(id)
 		if err != nil {
 			return err
 		}
@@ -68,7 +68,7 @@ func dropSteps(j *metagroup.Job) []Step {
 	id := j.Collection
 	return append([]Step{{
 		Name:            "drop the name",
-		Publish:         publish(id, func(n *catalog.Collection) { n.Life = catalog.Dropping }),
+		Publish:         publishEdit(id, func(n *catalog.Collection) { n.Life = catalog.Dropping }),
 		RaiseMinVersion: []catalog.ID{id}, Complete: true, Final: true,
 	}}, removeSteps(id)...)
 }
@@ -77,8 +77,8 @@ func dropSteps(j *metagroup.Job) []Step {
 // Dropping.
 func removeSteps(id catalog.ID) []Step {
 	return []Step{
-		{Name: "remove the rows", Publish: nothing, Work: []Work{&RemoveRows{id}}, Final: true},
-		{Name: "forget the collection", Publish: forget(id), Final: true},
+		{Name: "remove the rows", Publish: publishNothing, Work: []Work{&RemoveRows{id}}, Final: true},
+		{Name: "forget the collection", Publish: publishRemoval(id), Final: true},
 	}
 }
 
@@ -91,9 +91,9 @@ func (b *changeBuilder) emptyCollections(x *catalog.EmptyCollections) error {
 		}
 	}
 	return b.forEachCollection(x.IDs, func(c *catalog.Collection, id []catalog.ID) error {
-		target := b.replacement(c)
-		b.put(catalog.Collections.Put(target))
-		return b.start(&metagroup.Job{
+		target := b.newReplacement(c)
+		b.putRecord(catalog.Collections.Put(target))
+		return b.startJob(&metagroup.Job{
 			Collection: c.ID, Target: target.ID, Before: c, Change: catalog.Change{EmptyCollections: &catalog.EmptyCollections{IDs: id, Restart: x.Restart, Gateway: x.Gateway}},
 		})
 	})
@@ -111,9 +111,9 @@ func emptySteps(j *metagroup.Job) []Step {
 	}
 	return append([]Step{
 		{
-			Name: "close", Publish: publish(id, func(n *catalog.Collection) { n.Life = catalog.Rewriting }),
+			Name: "close", Publish: publishEdit(id, func(n *catalog.Collection) { n.Life = catalog.Rewriting }),
 			RaiseMinVersion: []catalog.ID{id}, Work: restart, Final: true,
 		},
-		{Name: "replace", PublishAt: replace(id, j.Target), Complete: true, Final: true},
+		{Name: "replace", PublishAt: publishReplacement(id, j.Target), Complete: true, Final: true},
 	}, removeSteps(id)...)
 }

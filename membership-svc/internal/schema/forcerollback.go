@@ -14,15 +14,15 @@ import (
 // and index entries that the job has written.
 func ForceRollback(s *metagroup.State, j *metagroup.Job, now time.Time) []metagroup.Record {
 	b := &changeBuilder{s: s, counters: s.Counters, created: now.UnixMicro()}
-	b.put(metagroup.EndJob(j.ID))
+	b.putRecord(metagroup.EndJob(j.ID))
 	current := s.Catalog.Collection(j.Collection)
 	if current == nil || j.Before == nil || j.Draft != (catalog.DraftID{}) { // A transaction's abort restores its tables.
 		return b.Records
 	}
 	drop := func(c *catalog.Collection) {
-		dropped := next(c, func(n *catalog.Collection) { n.Life = catalog.Dropping })
-		b.put(catalog.Collections.Put(dropped))
-		b.sweep(dropped, nil)
+		dropped := nextVersion(c, func(n *catalog.Collection) { n.Life = catalog.Dropping })
+		b.putRecord(catalog.Collections.Put(dropped))
+		b.startCleanupJob(dropped, nil)
 	}
 	created := j.Change.CreateCollection != nil
 	if created {
@@ -44,8 +44,8 @@ func ForceRollback(s *metagroup.State, j *metagroup.Job, now time.Time) []metagr
 
 // restoreDescriptor replaces the current descriptor of a job's table by the one from before the job.
 func (b *changeBuilder) restoreDescriptor(current *catalog.Collection, j *metagroup.Job) {
-	restored := next(current, func(n *catalog.Collection) { adoptDescriptor(n, j.Before) })
-	b.put(catalog.Collections.Put(restored))
+	restored := nextVersion(current, func(n *catalog.Collection) { adoptDescriptor(n, j.Before) })
+	b.putRecord(catalog.Collections.Put(restored))
 	left := &catalog.Collection{ID: current.ID}
 	if x := j.Change.CreateIndex; x != nil {
 		left.Indexes = []catalog.Index{{ID: x.Index.ID, Keys: x.Index.Keys}}

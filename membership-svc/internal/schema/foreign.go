@@ -22,7 +22,7 @@ func (b *changeBuilder) defineForeignKey(c *catalog.Collection, k *catalog.Forei
 	p := c
 	if k.Parent != c.ID {
 		var err error
-		if p, err = b.current(k.Parent); err != nil {
+		if p, err = b.idleCollection(k.Parent); err != nil {
 			return err
 		}
 	}
@@ -47,12 +47,12 @@ func (b *changeBuilder) defineForeignKey(c *catalog.Collection, k *catalog.Forei
 	if slices.ContainsFunc(c.ForeignKeys, func(o catalog.ForeignKey) bool { return o.Name == k.Name && o.ID != 0 }) || c.CheckNamed(k.Name) != nil {
 		return duplicateConstraint(c, k.Name)
 	}
-	k.ID = b.id()
+	k.ID = b.allocateID()
 	return nil
 }
 
-// parents returns the tables that the foreign keys reference, except the table id itself.
-func parents(id catalog.ID, keys []catalog.ForeignKey) (ids []catalog.ID) {
+// referencedTables returns the tables that the foreign keys reference, except the table id itself.
+func referencedTables(id catalog.ID, keys []catalog.ForeignKey) (ids []catalog.ID) {
 	for i := range keys {
 		if p := keys[i].Parent; p != id && !slices.Contains(ids, p) {
 			ids = append(ids, p)
@@ -61,16 +61,16 @@ func parents(id catalog.ID, keys []catalog.ForeignKey) (ids []catalog.ID) {
 	return ids
 }
 
-// refer returns a Publish function that marks the targets of the foreign keys as referenced, and
+// publishReferences returns a Publish function that marks the targets of the foreign keys as referenced, and
 // applies edit to the referencing table.
-func refer(id catalog.ID, keys []catalog.ForeignKey, edit func(n *catalog.Collection)) func(*metagroup.State) []metagroup.Record {
+func publishReferences(id catalog.ID, keys []catalog.ForeignKey, edit func(n *catalog.Collection)) func(*metagroup.State) []metagroup.Record {
 	return func(s *metagroup.State) []metagroup.Record {
-		records := publish(id, func(n *catalog.Collection) {
+		records := publishEdit(id, func(n *catalog.Collection) {
 			markReferenced(n, keys)
 			edit(n)
 		})(s)
-		for _, p := range parents(id, keys) {
-			records = append(records, publish(p, func(n *catalog.Collection) { markReferenced(n, keys) })(s)...)
+		for _, p := range referencedTables(id, keys) {
+			records = append(records, publishEdit(p, func(n *catalog.Collection) { markReferenced(n, keys) })(s)...)
 		}
 		return records
 	}
@@ -105,11 +105,11 @@ func adoptDescriptor(n, planned *catalog.Collection) {
 
 // createTableSteps returns the steps that open a new table with foreign keys for writes.
 func createTableSteps(j *metagroup.Job) []Step {
-	id, to := j.Collection, parents(j.Collection, j.Before.ForeignKeys)
+	id, to := j.Collection, referencedTables(j.Collection, j.Before.ForeignKeys)
 	return []Step{
-		{Name: "referenced", Publish: refer(id, j.Before.ForeignKeys, func(*catalog.Collection) {}), RaiseMinVersion: append(to, id)},
+		{Name: "referenced", Publish: publishReferences(id, j.Before.ForeignKeys, func(*catalog.Collection) {}), RaiseMinVersion: append(to, id)},
 		{
-			Name: "open", Publish: publish(id, func(n *catalog.Collection) { n.Closed = false }),
+			Name: "open", Publish: publishEdit(id, func(n *catalog.Collection) { n.Closed = false }),
 			RaiseMinVersion: []catalog.ID{id}, Complete: true, Final: true,
 		},
 	}
@@ -135,19 +135,19 @@ func (b *changeBuilder) addForeignKey(c *catalog.Collection, x *catalog.AlterCol
 		return err
 	}
 	x.Actions[0].AddForeignKey = &k
-	return b.start(&metagroup.Job{Collection: c.ID, Before: c, Change: catalog.Change{AlterCollection: x}})
+	return b.startJob(&metagroup.Job{Collection: c.ID, Before: c, Change: catalog.Change{AlterCollection: x}})
 }
 
 // foreignSteps returns the steps of ADD FOREIGN KEY. The table is briefly closed to writes until
 // both tables have the key. Existing rows are then checked.
 func foreignSteps(j *metagroup.Job) []Step {
 	id, k := j.Collection, *addedForeignKey(j.Change.AlterCollection)
-	to := parents(id, []catalog.ForeignKey{k})
+	to := referencedTables(id, []catalog.ForeignKey{k})
 	added := k
 	added.NotValid = true
 	open := Step{
 		Name: "open", RaiseMinVersion: []catalog.ID{id},
-		Publish: publish(id, func(n *catalog.Collection) { n.Closed = false }),
+		Publish: publishEdit(id, func(n *catalog.Collection) { n.Closed = false }),
 	}
 	if !k.NotValid {
 		open.Work = []Work{&CheckReferences{id, k.ID}}
@@ -155,13 +155,13 @@ func foreignSteps(j *metagroup.Job) []Step {
 	return []Step{
 		{
 			Name: "referenced", RaiseMinVersion: append(to, id),
-			Publish: refer(id, []catalog.ForeignKey{k}, func(n *catalog.Collection) {
+			Publish: publishReferences(id, []catalog.ForeignKey{k}, func(n *catalog.Collection) {
 				n.ForeignKeys, n.Closed = append(slices.Clone(n.ForeignKeys), added), true
 			}),
 		},
 		open,
 		{
-			Name: "valid", Complete: true, Final: true, Publish: publish(id, func(n *catalog.Collection) {
+			Name: "valid", Complete: true, Final: true, Publish: publishEdit(id, func(n *catalog.Collection) {
 				n.ForeignKeys = slices.Clone(n.ForeignKeys)
 				for i := range n.ForeignKeys {
 					if n.ForeignKeys[i].ID == k.ID {
@@ -179,7 +179,7 @@ func undoForeign(j *metagroup.Job) []Step {
 	id, k := j.Collection, addedForeignKey(j.Change.AlterCollection)
 	return []Step{{
 		Name: "as before", RaiseMinVersion: []catalog.ID{id}, Complete: true, Final: true,
-		Publish: publish(id, func(n *catalog.Collection) {
+		Publish: publishEdit(id, func(n *catalog.Collection) {
 			n.Closed = false
 			n.ForeignKeys = slices.DeleteFunc(slices.Clone(n.ForeignKeys), func(o catalog.ForeignKey) bool { return o.ID == k.ID })
 		}),

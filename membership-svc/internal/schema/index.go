@@ -10,7 +10,7 @@ import (
 
 func (b *changeBuilder) createIndex(x *catalog.CreateIndex) error {
 	if x.IfNotExists && x.Index.Name != "" {
-		if c := b.s.Catalog.Collection(x.Collection); c != nil && taken(b.s, c.Schema, x.Index.Name) {
+		if c := b.s.Catalog.Collection(x.Collection); c != nil && isNameTaken(b.s, c.Schema, x.Index.Name) {
 			return nil
 		}
 	}
@@ -22,7 +22,7 @@ func (b *changeBuilder) createIndex(x *catalog.CreateIndex) error {
 	if err := b.defineIndex(c, &change.Index); err != nil {
 		return err
 	}
-	return b.start(&metagroup.Job{
+	return b.startJob(&metagroup.Job{
 		Collection: c.ID, Before: c, Change: catalog.Change{CreateIndex: &change},
 	})
 }
@@ -30,7 +30,7 @@ func (b *changeBuilder) createIndex(x *catalog.CreateIndex) error {
 // withIndex returns a Publish function that sets the state of an index. An empty state removes the
 // index.
 func withIndex(id catalog.ID, index catalog.Index, state catalog.State) func(*metagroup.State) []metagroup.Record {
-	return publish(id, func(n *catalog.Collection) { setIndex(n, index, state) })
+	return publishEdit(id, func(n *catalog.Collection) { setIndex(n, index, state) })
 }
 
 func setIndex(n *catalog.Collection, index catalog.Index, state catalog.State) {
@@ -64,7 +64,7 @@ func createIndexSteps(j *metagroup.Job) []Step {
 		{
 			Name: "public", RaiseMinVersion: floor, Complete: true, Final: true,
 			PublishAt: func(s *metagroup.State, ts uint64) []metagroup.Record {
-				return publish(id, func(n *catalog.Collection) {
+				return publishEdit(id, func(n *catalog.Collection) {
 					setIndex(n, ix, catalog.Public)
 					n.Index(ix.ID).Since, n.Closed = ts, false
 				})(s)
@@ -79,7 +79,7 @@ func undoCreateIndex(j *metagroup.Job) []Step {
 	id, ix := j.Collection, j.Change.CreateIndex.Index
 	floor := []catalog.ID{id}
 	steps := []Step{
-		{Name: "gone", RaiseMinVersion: floor, Complete: true, Final: true, Publish: publish(id, func(n *catalog.Collection) {
+		{Name: "gone", RaiseMinVersion: floor, Complete: true, Final: true, Publish: publishEdit(id, func(n *catalog.Collection) {
 			setIndex(n, ix, "")
 			n.Closed = false
 		})},
@@ -89,7 +89,7 @@ func undoCreateIndex(j *metagroup.Job) []Step {
 			{Name: "delete_only", Publish: withIndex(id, ix, catalog.DeleteOnly), RaiseMinVersion: floor, Final: true},
 		}, steps...)
 		steps = append(steps, Step{
-			Name: "remove the entries", Publish: nothing, Work: []Work{&RemoveEntries{id, ix.ID, ix.Keys}}, Final: true,
+			Name: "remove the entries", Publish: publishNothing, Work: []Work{&RemoveEntries{id, ix.ID, ix.Keys}}, Final: true,
 		})
 	}
 	return steps
@@ -114,11 +114,11 @@ func (b *changeBuilder) dropIndexes(x *catalog.DropIndexes) error {
 		}
 	}
 	for _, id := range tables {
-		c, err := b.current(id)
+		c, err := b.idleCollection(id)
 		if err != nil {
 			return err
 		}
-		if err := b.start(&metagroup.Job{
+		if err := b.startJob(&metagroup.Job{
 			Collection: id, Before: c,
 			Change: catalog.Change{DropIndexes: &catalog.DropIndexes{Indexes: byTable[id]}},
 		}); err != nil {
@@ -153,7 +153,7 @@ func dropIndexSteps(j *metagroup.Job) []Step {
 func dropIndexesOf(id catalog.ID, before *catalog.Collection, indexes []catalog.ID) []Step {
 	floor := []catalog.ID{id}
 	all := func(state catalog.State) func(*metagroup.State) []metagroup.Record {
-		return publish(id, func(n *catalog.Collection) {
+		return publishEdit(id, func(n *catalog.Collection) {
 			for _, index := range indexes {
 				if ix := before.Index(index); ix != nil {
 					setIndex(n, *ix, state)
@@ -165,7 +165,7 @@ func dropIndexesOf(id catalog.ID, before *catalog.Collection, indexes []catalog.
 		{Name: "write_only", Publish: all(catalog.WriteOnly), RaiseMinVersion: floor, Final: true},
 		{Name: "delete_only", Publish: all(catalog.DeleteOnly), RaiseMinVersion: floor, Final: true},
 		{Name: "gone", Publish: all(""), RaiseMinVersion: floor, Complete: true, Final: true},
-		{Name: "remove the entries", Publish: nothing, Work: removeEntries(before, indexes), Final: true},
+		{Name: "remove the entries", Publish: publishNothing, Work: removeEntries(before, indexes), Final: true},
 	}
 }
 

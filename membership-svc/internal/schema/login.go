@@ -28,7 +28,7 @@ func (b *changeBuilder) putKey(k *catalog.APIKey) error {
 	case old == nil && len(catalog.APIKeys.All(b.s.Catalog)) >= maxKeys:
 		return dberr.New(dberr.ProgramLimitExceeded, "there can be at most %d API keys", maxKeys)
 	}
-	return b.roles(nil, k.Role)
+	return b.checkRolesExist(nil, k.Role)
 }
 
 func (b *changeBuilder) hasKey(name string) error {
@@ -46,7 +46,7 @@ func (b *changeBuilder) putDenial(d *catalog.Denial) error {
 	case catalog.Denials.Get(b.s.Catalog, d.Key()) == nil && len(catalog.Denials.All(b.s.Catalog)) >= maxDenials:
 		return dberr.New(dberr.ProgramLimitExceeded, "the deny list can have at most %d entries", maxDenials).WithHint("Deny whole networks.")
 	case d.Role != 0:
-		return b.roles(nil, d.Role)
+		return b.checkRolesExist(nil, d.Role)
 	case d.APIKey != "":
 		return b.hasKey(d.APIKey)
 	}

@@ -25,9 +25,9 @@ func checkName(what, name string) error {
 	return nil
 }
 
-// taken reports whether a table or an index with this name exists. A table that is being rewritten
+// isNameTaken reports whether a table or an index with this name exists. A table that is being rewritten
 // keeps its names, and one that is being dropped does not.
-func taken(s *metagroup.State, schema, name string) bool {
+func isNameTaken(s *metagroup.State, schema, name string) bool {
 	for _, c := range s.Catalog.AllCollections() {
 		if c.Schema != schema || c.Life == catalog.Dropping {
 			continue
@@ -49,7 +49,7 @@ func relationName(s *metagroup.State, schema, name string) error {
 	if err := checkName("relation", name); err != nil {
 		return err
 	}
-	if taken(s, schema, name) {
+	if isNameTaken(s, schema, name) {
 		return dberr.New(dberr.DuplicateTable, "relation %q already exists", name)
 	}
 	return nil

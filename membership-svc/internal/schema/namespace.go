@@ -30,8 +30,8 @@ func (b *changeBuilder) createSchema(x *catalog.CreateSchema) error {
 	if err := b.freeSchemaName(s.Name); err != nil {
 		return err
 	}
-	s.ID, s.Dropped = b.id(), false
-	b.put(catalog.Schemas.Put(&s))
+	s.ID, s.Dropped = b.allocateID(), false
+	b.putRecord(catalog.Schemas.Put(&s))
 	return nil
 }
 
@@ -46,7 +46,7 @@ func (b *changeBuilder) schemaRecord(r catalog.Record) error {
 		return b.createSchema(&catalog.CreateSchema{Schema: s})
 	}
 	s.ID = old.ID
-	b.put(catalog.Schemas.Put(&s))
+	b.putRecord(catalog.Schemas.Put(&s))
 	return nil
 }
 
@@ -64,9 +64,9 @@ func (b *changeBuilder) dropSchema(name string) error {
 
 func (b *changeBuilder) forgetSchema(name string) {
 	if name == catalog.PublicSchema {
-		b.put(catalog.Schemas.Put(&catalog.Schema{Name: name, Dropped: true}))
+		b.putRecord(catalog.Schemas.Put(&catalog.Schema{Name: name, Dropped: true}))
 	} else {
-		b.put(catalog.Schemas.Drop(name))
+		b.putRecord(catalog.Schemas.Drop(name))
 	}
 }
 
@@ -88,7 +88,7 @@ func (b *changeBuilder) alterSchema(x *catalog.AlterSchema) error {
 		b.forgetSchema(x.Name)
 		s.Name = x.RenameTo
 	}
-	b.put(catalog.Schemas.Put(&s))
+	b.putRecord(catalog.Schemas.Put(&s))
 	return nil
 }
 
@@ -99,7 +99,7 @@ func (b *changeBuilder) moveSchemaContents(from, to string) (all []catalog.Recor
 			continue
 		}
 		if e.Collection != nil {
-			if _, err := b.current(e.ID); err != nil {
+			if _, err := b.idleCollection(e.ID); err != nil {
 				return nil, err
 			}
 		}
@@ -108,21 +108,21 @@ func (b *changeBuilder) moveSchemaContents(from, to string) (all []catalog.Recor
 	return all, nil
 }
 
-// moved returns the record that moves a collection to another schema.
-func (b *changeBuilder) moved(id catalog.ID, to string) (catalog.Record, error) {
-	c, err := b.current(id)
+// schemaMoveRecord returns the record that moves a collection to another schema.
+func (b *changeBuilder) schemaMoveRecord(id catalog.ID, to string) (catalog.Record, error) {
+	c, err := b.idleCollection(id)
 	if err != nil {
 		return catalog.Record{}, err
 	}
-	return catalog.Collections.Put(next(c, func(n *catalog.Collection) { n.Schema = to })), nil
+	return catalog.Collections.Put(nextVersion(c, func(n *catalog.Collection) { n.Schema = to })), nil
 }
 
 func (b *changeBuilder) moveCollection(x *catalog.MoveCollection) error {
 	if err := b.inSchema(x.Schema); err != nil {
 		return err
 	}
-	for _, id := range append([]catalog.ID{x.ID}, owned(b.s, x.ID, 0)...) {
-		r, err := b.moved(id, x.Schema)
+	for _, id := range append([]catalog.ID{x.ID}, ownedSequences(b.s, x.ID, 0)...) {
+		r, err := b.schemaMoveRecord(id, x.Schema)
 		if err != nil {
 			return err
 		}
@@ -132,11 +132,11 @@ func (b *changeBuilder) moveCollection(x *catalog.MoveCollection) error {
 			names = append(names, c.Indexes[i].Name)
 		}
 		for _, name := range names {
-			if name != "" && c.Schema != x.Schema && taken(b.s, x.Schema, name) {
+			if name != "" && c.Schema != x.Schema && isNameTaken(b.s, x.Schema, name) {
 				return dberr.New(dberr.DuplicateTable, "relation \"%s\" already exists in schema \"%s\"", name, x.Schema)
 			}
 		}
-		b.put(r)
+		b.putRecord(r)
 	}
 	return nil
 }
@@ -148,7 +148,7 @@ func (b *changeBuilder) putExtension(e *catalog.Extension) error {
 	if old := catalog.Extensions.Get(b.s.Catalog, e.Name); old != nil {
 		e.ID = old.ID
 	} else {
-		e.ID = b.id()
+		e.ID = b.allocateID()
 	}
 	if e.Schema == "pg_catalog" {
 		return nil

@@ -34,7 +34,7 @@ func (b *changeBuilder) preparePolicies(n *catalog.Collection, a *catalog.Action
 			return errSchemaChanged("a policy of table %q no longer exists", n.Name)
 		}
 	case a.DropColumn != 0 && n.Column(a.DropColumn) != nil:
-		what := "column " + expr.QuoteIdent(n.Column(a.DropColumn).Name) + " of " + described(n)
+		what := "column " + expr.QuoteIdent(n.Column(a.DropColumn).Name) + " of " + describeCollection(n)
 		if lines := b.policiesOn(n.ID, a.DropColumn, what, nil); lines != nil {
 			return stillUsed(what+" because other objects depend on it", lines)
 		}
@@ -55,7 +55,7 @@ func (b *changeBuilder) definePolicy(n *catalog.Collection, p *catalog.Policy) e
 	case same != nil && same.ID != p.ID:
 		return dberr.New(dberr.DuplicateObject, "policy %q for table %q already exists", p.Name, n.Name)
 	case p.ID == 0:
-		p.ID = b.id()
+		p.ID = b.allocateID()
 	case policyAt(n, p.ID) < 0:
 		return errSchemaChanged("a policy of table %q no longer exists", n.Name)
 	}
@@ -76,7 +76,7 @@ func (b *changeBuilder) definePolicy(n *catalog.Collection, p *catalog.Policy) e
 			return err
 		}
 	}
-	return checkPolicyLimits(next(n, func(n *catalog.Collection) { putPolicy(n, p) }))
+	return checkPolicyLimits(nextVersion(n, func(n *catalog.Collection) { putPolicy(n, p) }))
 }
 
 func checkPolicyLimits(n *catalog.Collection) error {
@@ -113,7 +113,7 @@ func putPolicy(n *catalog.Collection, p *catalog.Policy) {
 func (b *changeBuilder) policiesOn(id catalog.ID, column uint32, what string, gone []catalog.ID) (lines []string) {
 	for _, p := range b.s.Catalog.Policies(func(p *catalog.Policy) bool { return p.Uses(id, column) }) {
 		if !slices.Contains(gone, p.Table.ID) {
-			lines = append(lines, "policy "+p.Name+" on "+described(p.Table)+" depends on "+what)
+			lines = append(lines, "policy "+p.Name+" on "+describeCollection(p.Table)+" depends on "+what)
 		}
 	}
 	return lines

@@ -8,25 +8,25 @@ import (
 // rules holds, for each kind of record that can be put or dropped directly, the function that
 // validates the record and assigns its IDs. Other kinds are changed in other ways.
 var rules = map[string]func(b *changeBuilder, r catalog.Record) error{
-	catalog.Users.Name():    rule(catalog.Users, (*changeBuilder).putUser, nil),
-	catalog.Settings.Name(): rule(catalog.Settings, (*changeBuilder).putSetting, nil),
+	catalog.Users.Name():    newRule(catalog.Users, (*changeBuilder).putUser, nil),
+	catalog.Settings.Name(): newRule(catalog.Settings, (*changeBuilder).putSetting, nil),
 
-	catalog.Memberships.Name(): rule(catalog.Memberships, (*changeBuilder).putMembership, nil),
-	catalog.ACLs.Name():        rule(catalog.ACLs, (*changeBuilder).putACL, nil),
-	catalog.DefaultACLs.Name(): rule(catalog.DefaultACLs, (*changeBuilder).putDefaultACL, nil),
+	catalog.Memberships.Name(): newRule(catalog.Memberships, (*changeBuilder).putMembership, nil),
+	catalog.ACLs.Name():        newRule(catalog.ACLs, (*changeBuilder).putACL, nil),
+	catalog.DefaultACLs.Name(): newRule(catalog.DefaultACLs, (*changeBuilder).putDefaultACL, nil),
 
 	catalog.Schemas.Name():    (*changeBuilder).schemaRecord,
-	catalog.Types.Name():      rule(catalog.Types, (*changeBuilder).putType, (*changeBuilder).dropType),
-	catalog.Extensions.Name(): rule(catalog.Extensions, (*changeBuilder).putExtension, (*changeBuilder).dropExtension),
+	catalog.Types.Name():      newRule(catalog.Types, (*changeBuilder).putType, (*changeBuilder).dropType),
+	catalog.Extensions.Name(): newRule(catalog.Extensions, (*changeBuilder).putExtension, (*changeBuilder).dropExtension),
 
-	catalog.APIKeys.Name():    rule(catalog.APIKeys, (*changeBuilder).putKey, (*changeBuilder).hasKey),
-	catalog.Denials.Name():    rule(catalog.Denials, (*changeBuilder).putDenial, (*changeBuilder).dropDenial),
-	catalog.LoginRules.Name(): rule(catalog.LoginRules, (*changeBuilder).putLoginRules, nil),
+	catalog.APIKeys.Name():    newRule(catalog.APIKeys, (*changeBuilder).putKey, (*changeBuilder).hasKey),
+	catalog.Denials.Name():    newRule(catalog.Denials, (*changeBuilder).putDenial, (*changeBuilder).dropDenial),
+	catalog.LoginRules.Name(): newRule(catalog.LoginRules, (*changeBuilder).putLoginRules, nil),
 }
 
-// rule builds the rule for one kind. put may modify its copy of the value. If drop is nil, records
+// newRule builds the rule for one kind. put may modify its copy of the value. If drop is nil, records
 // of the kind cannot be dropped.
-func rule[V any](k *catalog.Kind[V], put func(*changeBuilder, *V) error, drop func(b *changeBuilder, key string) error) func(*changeBuilder, catalog.Record) error {
+func newRule[V any](k *catalog.Kind[V], put func(*changeBuilder, *V) error, drop func(b *changeBuilder, key string) error) func(*changeBuilder, catalog.Record) error {
 	return func(b *changeBuilder, r catalog.Record) error {
 		v, ok := r.Value.(*V)
 		switch {
@@ -46,7 +46,7 @@ func rule[V any](k *catalog.Kind[V], put func(*changeBuilder, *V) error, drop fu
 				return err
 			}
 		}
-		b.put(r)
+		b.putRecord(r)
 		return nil
 	}
 }
@@ -57,13 +57,13 @@ func (b *changeBuilder) refuseDependents(r catalog.Record) error {
 	if !ok {
 		return nil
 	}
-	if lines := b.dependents(e.ID); len(lines) > 0 {
+	if lines := b.describeDependents(e.ID); len(lines) > 0 {
 		return stillUsed(describeEntity(e)+" because other objects depend on it", lines)
 	}
 	return nil
 }
 
-func (b *changeBuilder) record(r catalog.Record) error {
+func (b *changeBuilder) applyRecord(r catalog.Record) error {
 	rule := rules[r.Kind]
 	if rule == nil {
 		return dberr.New(dberr.FeatureNotSupported, "a catalog record of kind %q cannot be changed directly", r.Kind)
@@ -78,7 +78,7 @@ func (b *changeBuilder) putUser(u *catalog.User) error {
 	if old := catalog.Users.Get(b.s.Catalog, u.Name); old != nil {
 		u.ID = old.ID
 	} else {
-		u.ID = b.id()
+		u.ID = b.allocateID()
 	}
 	return nil
 }

@@ -8,9 +8,9 @@ import (
 	"nodedb.internal/services/schema/catalog"
 )
 
-// rewrites reports whether an ALTER must copy the collection to a new one. That is the case if the
+// needsRewrite reports whether an ALTER must copy the collection to a new one. That is the case if the
 // primary key changes, a new column needs a value per row, or values are converted to another type.
-func rewrites(x *catalog.AlterCollection) bool {
+func needsRewrite(x *catalog.AlterCollection) bool {
 	return slices.ContainsFunc(x.Actions, func(a catalog.Action) bool {
 		c := a.AddColumn
 		return a.AddPrimaryKey != nil || a.DropPrimaryKey || a.SetType != nil && a.SetType.Using != nil ||
@@ -18,13 +18,13 @@ func rewrites(x *catalog.AlterCollection) bool {
 	})
 }
 
-// rewrite begins an ALTER that copies the table. The rows are copied to a new collection, which has
+// beginRewrite begins an ALTER that copies the table. The rows are copied to a new collection, which has
 // its own ID and all actions applied, and which then takes over the name.
-func (b *changeBuilder) rewrite(c *catalog.Collection, x *catalog.AlterCollection) error {
-	n := next(c, func(*catalog.Collection) {})
+func (b *changeBuilder) beginRewrite(c *catalog.Collection, x *catalog.AlterCollection) error {
+	n := nextVersion(c, func(*catalog.Collection) {})
 	for i := range x.Actions {
 		a := &x.Actions[i]
-		if err := b.prepare(n, a); err != nil {
+		if err := b.prepareAction(n, a); err != nil {
 			return err
 		}
 		if namesOnly(a) || a.ValidateForeignKey != "" || a.SetType != nil && a.SetType.Fits != nil {
@@ -35,7 +35,7 @@ func (b *changeBuilder) rewrite(c *catalog.Collection, x *catalog.AlterCollectio
 			return err
 		}
 	}
-	target := b.replacement(n)
+	target := b.newReplacement(n)
 	for _, r := range b.Records {
 		// The sequences of new identity columns belong to the copy, because the original may lack the
 		// column.
@@ -55,8 +55,8 @@ func (b *changeBuilder) rewrite(c *catalog.Collection, x *catalog.AlterCollectio
 			return err
 		}
 	}
-	b.put(catalog.Collections.Put(target))
-	return b.start(&metagroup.Job{
+	b.putRecord(catalog.Collections.Put(target))
+	return b.startJob(&metagroup.Job{
 		Collection: c.ID, Target: target.ID, Before: c, Change: catalog.Change{AlterCollection: x},
 	})
 }
@@ -101,7 +101,7 @@ func (b *changeBuilder) dropPrimaryKey(n *catalog.Collection) error {
 	}
 	var lines []string
 	for _, v := range b.s.Catalog.GroupingByKey(n.ID) {
-		lines = append(append(lines, described(v)+" depends on "+what), b.dependents(v.ID)...)
+		lines = append(append(lines, describeCollection(v)+" depends on "+what), b.describeDependents(v.ID)...)
 	}
 	if lines != nil {
 		return stillUsed(what+" because other objects depend on it", lines)
@@ -125,8 +125,8 @@ func (b *changeBuilder) addFilled(target *catalog.Collection, added *catalog.Col
 	return err
 }
 
-// added returns the columns that a job adds.
-func added(j *metagroup.Job) (all []catalog.Column) {
+// addedColumns returns the columns that a job adds.
+func addedColumns(j *metagroup.Job) (all []catalog.Column) {
 	for _, a := range j.Change.AlterCollection.Actions {
 		if a.AddColumn != nil {
 			all = append(all, *a.AddColumn)
@@ -135,8 +135,8 @@ func added(j *metagroup.Job) (all []catalog.Column) {
 	return all
 }
 
-// converted returns the type changes for which a job must compute new values.
-func converted(j *metagroup.Job) (all []*catalog.SetType) {
+// typeConversions returns the type changes for which a job must compute new values.
+func typeConversions(j *metagroup.Job) (all []*catalog.SetType) {
 	for _, a := range j.Change.AlterCollection.Actions {
 		if a.SetType != nil && a.SetType.Using != nil {
 			all = append(all, a.SetType)
@@ -145,17 +145,17 @@ func converted(j *metagroup.Job) (all []*catalog.SetType) {
 	return all
 }
 
-// replacement returns the collection that is to replace c.
-func (b *changeBuilder) replacement(c *catalog.Collection) *catalog.Collection {
-	return next(c, func(n *catalog.Collection) {
+// newReplacement returns the collection that is to replace c.
+func (b *changeBuilder) newReplacement(c *catalog.Collection) *catalog.Collection {
+	return nextVersion(c, func(n *catalog.Collection) {
 		n.Origin = n.Object().ID
-		n.ID, n.Version, n.Life = b.id(), 1, catalog.Building
+		n.ID, n.Version, n.Life = b.allocateID(), 1, catalog.Building
 		if !n.HiddenKey {
-			n.PrimaryKeyID = b.id() // Both collections exist for a while.
+			n.PrimaryKeyID = b.allocateID() // Both collections exist for a while.
 		}
 		for i := range n.Indexes {
 			if n.Indexes[i].Unique {
-				n.Indexes[i].Keys = b.id()
+				n.Indexes[i].Keys = b.allocateID()
 			}
 		}
 		for i := range n.Columns {
@@ -170,8 +170,8 @@ func (b *changeBuilder) replacement(c *catalog.Collection) *catalog.Collection {
 func rewriteSteps(j *metagroup.Job) []Step {
 	id, target := j.Collection, j.Target
 	steps := []Step{{
-		Name: "copying", Publish: publish(id, func(n *catalog.Collection) { n.Life = catalog.Rewriting }),
-		RaiseMinVersion: []catalog.ID{id}, Work: []Work{&CopyRows{id, target, added(j), converted(j)}},
+		Name: "copying", Publish: publishEdit(id, func(n *catalog.Collection) { n.Life = catalog.Rewriting }),
+		RaiseMinVersion: []catalog.ID{id}, Work: []Work{&CopyRows{id, target, addedColumns(j), typeConversions(j)}},
 	}}
 	if rows := rowsToCheck(j); rows != nil { // The copy itself rejects NULLs.
 		steps[0].Work = append(steps[0].Work, &CheckRows{Collection: target, Checks: rows.Checks})
@@ -179,13 +179,13 @@ func rewriteSteps(j *metagroup.Job) []Step {
 	if slices.ContainsFunc(j.Before.Indexes, func(x catalog.Index) bool { return x.Unique }) {
 		// This is a separate step so that rows with unique-key entries are never copied again, which
 		// could give them different keys.
-		steps = append(steps, Step{Name: "claiming", Publish: publish(target, func(*catalog.Collection) {}),
+		steps = append(steps, Step{Name: "claiming", Publish: publishEdit(target, func(*catalog.Collection) {}),
 			RaiseMinVersion: []catalog.ID{target}, Work: []Work{&ClaimKeys{target, 0}},
 		})
 	}
 	drops := j.Change.AlterCollection.Drops
 	steps = append(steps, Step{
-		Name: "replace", PublishAt: replace(id, target, drops...), RaiseMinVersion: append([]catalog.ID{id, target}, drops...), Complete: true, Final: true,
+		Name: "replace", PublishAt: publishReplacement(id, target, drops...), RaiseMinVersion: append([]catalog.ID{id, target}, drops...), Complete: true, Final: true,
 	})
 	for _, seq := range drops {
 		steps = append(steps, removeSteps(seq)...)
@@ -193,9 +193,9 @@ func rewriteSteps(j *metagroup.Job) []Step {
 	return append(steps, removeSteps(id)...)
 }
 
-// replace returns a PublishAt function that transfers a collection's name and sequences to target.
+// publishReplacement returns a PublishAt function that transfers a collection's name and sequences to target.
 // The sequences in drops are dropped.
-func replace(id, target catalog.ID, drops ...catalog.ID) func(*metagroup.State, uint64) []metagroup.Record {
+func publishReplacement(id, target catalog.ID, drops ...catalog.ID) func(*metagroup.State, uint64) []metagroup.Record {
 	return func(s *metagroup.State, ts uint64) []metagroup.Record {
 		follow := func(n *catalog.Collection) {
 			n.ForeignKeys, n.View = slices.Clone(n.ForeignKeys), n.View.Following(id, target)
@@ -207,8 +207,8 @@ func replace(id, target catalog.ID, drops ...catalog.ID) func(*metagroup.State, 
 			}
 		}
 		records := append(
-			publish(id, func(n *catalog.Collection) { n.Life = catalog.Dropping })(s),
-			publish(target, func(n *catalog.Collection) {
+			publishEdit(id, func(n *catalog.Collection) { n.Life = catalog.Dropping })(s),
+			publishEdit(target, func(n *catalog.Collection) {
 				n.Life, n.Since = catalog.InUse, ts
 				follow(n)
 			})(s)...)
@@ -216,11 +216,11 @@ func replace(id, target catalog.ID, drops ...catalog.ID) func(*metagroup.State, 
 			names := slices.ContainsFunc(c.ForeignKeys, func(k catalog.ForeignKey) bool { return k.Parent == id }) ||
 				slices.ContainsFunc(c.Policies, func(p catalog.Policy) bool { return p.Uses(id, 0) })
 			if c.View.Uses(id, 0) || c.ID != id && c.ID != target && names {
-				records = append(records, publish(c.ID, follow)(s)...)
+				records = append(records, publishEdit(c.ID, follow)(s)...)
 			}
 		}
-		for _, seq := range owned(s, id, 0) {
-			records = append(records, publish(seq, func(n *catalog.Collection) {
+		for _, seq := range ownedSequences(s, id, 0) {
+			records = append(records, publishEdit(seq, func(n *catalog.Collection) {
 				n.OwnedBy = &catalog.ColumnRef{Collection: target, Column: n.OwnedBy.Column}
 				if slices.Contains(drops, seq) {
 					n.Life = catalog.Dropping
@@ -235,16 +235,16 @@ func replace(id, target catalog.ID, drops ...catalog.ID) func(*metagroup.State, 
 // sequences of its new columns.
 func undoRewrite(j *metagroup.Job) []Step {
 	id, gone := j.Collection, []catalog.ID{j.Target}
-	for _, col := range added(j) {
+	for _, col := range addedColumns(j) {
 		if col.Sequence != 0 {
 			gone = append(gone, col.Sequence)
 		}
 	}
 	gone = append(gone, identitySequences(j)...)
 	back := func(s *metagroup.State) []metagroup.Record {
-		records := publish(id, func(n *catalog.Collection) { n.Life = catalog.InUse })(s)
+		records := publishEdit(id, func(n *catalog.Collection) { n.Life = catalog.InUse })(s)
 		for _, c := range gone {
-			records = append(records, publish(c, func(n *catalog.Collection) { n.Life = catalog.Dropping })(s)...)
+			records = append(records, publishEdit(c, func(n *catalog.Collection) { n.Life = catalog.Dropping })(s)...)
 		}
 		return records
 	}

@@ -9,19 +9,19 @@ import (
 	"nodedb.internal/services/schema/catalog"
 )
 
-// rights executes a statement that changes roles or privileges.
-func (b *changeBuilder) rights(x *catalog.PrivilegeChange) error {
+// changePrivileges executes a statement that changes roles or privileges.
+func (b *changeBuilder) changePrivileges(x *catalog.PrivilegeChange) error {
 	if c := b.s.Cluster; c != nil && !c.HasPrivileges { // The upgrade would mistake a new role for an existing user.
 		return dberr.New(dberr.CannotConnectNow, "the upgrade has not yet granted privileges to the existing users")
 	}
-	out, err := grant.Apply(b.s.Catalog, x, b.id)
+	out, err := grant.Apply(b.s.Catalog, x, b.allocateID)
 	if err != nil {
 		return err
 	}
 	for _, r := range out.Records {
 		switch v := r.Value.(type) {
 		case *catalog.Collection:
-			_, err = b.current(v.ID)
+			_, err = b.idleCollection(v.ID)
 		case *catalog.User:
 			err = checkName("role", v.Name)
 		case nil:
@@ -32,7 +32,7 @@ func (b *changeBuilder) rights(x *catalog.PrivilegeChange) error {
 		if err != nil {
 			return err
 		}
-		b.put(r)
+		b.putRecord(r)
 	}
 	return nil
 }
@@ -76,9 +76,11 @@ func (b *changeBuilder) checkOwnersNotDropped() error {
 // The following rules validate records from a restore: the roles that they mention must exist.
 
 func (b *changeBuilder) putMembership(m *catalog.Membership) error {
-	return b.roles(nil, m.Member, m.Role)
+	return b.checkRolesExist(nil, m.Member, m.Role)
 }
-func (b *changeBuilder) putDefaultACL(d *catalog.DefaultACL) error { return b.roles(d.Grants, d.Role) }
+func (b *changeBuilder) putDefaultACL(d *catalog.DefaultACL) error {
+	return b.checkRolesExist(d.Grants, d.Role)
+}
 
 func (b *changeBuilder) putACL(a *catalog.ACL) error {
 	if a.Object.Column != 0 {
@@ -91,10 +93,10 @@ func (b *changeBuilder) putACL(a *catalog.ACL) error {
 			}
 		}
 	}
-	return b.roles(a.Grants)
+	return b.checkRolesExist(a.Grants)
 }
 
-func (b *changeBuilder) roles(grants []catalog.Grant, ids ...catalog.ID) error {
+func (b *changeBuilder) checkRolesExist(grants []catalog.Grant, ids ...catalog.ID) error {
 	for _, g := range grants {
 		if ids = append(ids, g.Grantor); g.Grantee != catalog.Everybody {
 			ids = append(ids, g.Grantee)

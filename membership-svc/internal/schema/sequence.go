@@ -52,7 +52,7 @@ func (b *changeBuilder) checkOwner(c *catalog.Collection, ref *catalog.ColumnRef
 // ownSequence creates the sequence of a serial or identity column of c.
 func (b *changeBuilder) ownSequence(c *catalog.Collection, column *catalog.Column, x *catalog.NewSequence) (catalog.ID, error) {
 	used := func(n string) bool {
-		return n == c.Name || taken(b.s, c.Schema, n) ||
+		return n == c.Name || isNameTaken(b.s, c.Schema, n) ||
 			slices.ContainsFunc(b.Records, func(r metagroup.Record) bool {
 				c, ok := r.Value.(*catalog.Collection)
 				return ok && c.Name == n
@@ -71,10 +71,10 @@ func (b *changeBuilder) ownSequence(c *catalog.Collection, column *catalog.Colum
 		return 0, err
 	}
 	s := &catalog.Collection{
-		ID: b.id(), Version: 1, Schema: c.Schema, Name: name, Owner: c.Owner, Engine: catalog.Sequence, HiddenKey: true,
+		ID: b.allocateID(), Version: 1, Schema: c.Schema, Name: name, Owner: c.Owner, Engine: catalog.Sequence, HiddenKey: true,
 		Sequence: &o, OwnedBy: &catalog.ColumnRef{Collection: c.ID, Column: column.ID},
 	}
-	b.put(catalog.Collections.Put(s))
+	b.putRecord(catalog.Collections.Put(s))
 	return s.ID, nil
 }
 
@@ -94,8 +94,8 @@ func (b *changeBuilder) ownSequences(c *catalog.Collection) error {
 	return nil
 }
 
-// owned returns the sequences owned by a collection or, if column is not 0, by that column.
-func owned(s *metagroup.State, id catalog.ID, column uint32) (all []catalog.ID) {
+// ownedSequences returns the sequences owned by a collection or, if column is not 0, by that column.
+func ownedSequences(s *metagroup.State, id catalog.ID, column uint32) (all []catalog.ID) {
 	for _, c := range s.Catalog.AllCollections() {
 		if o := c.OwnedBy; o != nil && o.Collection == id && (column == 0 || o.Column == column) && c.Life != catalog.Dropping {
 			all = append(all, c.ID)

@@ -78,7 +78,7 @@ type RestartSequences struct {
 
 // BeginAttempt returns the records that begin an attempt by publishing a new version of Target.
 func (w *CopyRows) BeginAttempt(s *metagroup.State) []metagroup.Record {
-	return publish(w.Target, func(*catalog.Collection) {})(s)
+	return publishEdit(w.Target, func(*catalog.Collection) {})(s)
 }
 
 func (*Backfill) work()         {}
@@ -123,9 +123,9 @@ func allSteps(j *metagroup.Job) ([]Step, error) {
 		return dropSteps(j), nil
 	case c.EmptyCollections != nil && !j.Undo:
 		return emptySteps(j), nil
-	case c.AlterCollection != nil && rewrites(c.AlterCollection) && j.Undo:
+	case c.AlterCollection != nil && needsRewrite(c.AlterCollection) && j.Undo:
 		return undoRewrite(j), nil
-	case c.AlterCollection != nil && rewrites(c.AlterCollection):
+	case c.AlterCollection != nil && needsRewrite(c.AlterCollection):
 		return rewriteSteps(j), nil
 	case c.AlterCollection != nil && j.Undo:
 		return undoAlter(j), nil
@@ -135,23 +135,23 @@ func allSteps(j *metagroup.Job) ([]Step, error) {
 	return nil, dberr.New(dberr.DataCorrupted, "schema change %d in the catalog has an unknown kind", j.ID)
 }
 
-// publish returns a Publish function that creates the next version of a collection. That function
+// publishEdit returns a Publish function that creates the next version of a collection. That function
 // returns no records if the collection no longer exists.
-func publish(id catalog.ID, edit func(n *catalog.Collection)) func(*metagroup.State) []metagroup.Record {
+func publishEdit(id catalog.ID, edit func(n *catalog.Collection)) func(*metagroup.State) []metagroup.Record {
 	return func(s *metagroup.State) []metagroup.Record {
 		c := s.Catalog.Collection(id)
 		if c == nil {
 			return nil
 		}
-		return []metagroup.Record{catalog.Collections.Put(next(c, edit))}
+		return []metagroup.Record{catalog.Collections.Put(nextVersion(c, edit))}
 	}
 }
 
-// nothing is the Publish function of a step that only does work.
-func nothing(*metagroup.State) []metagroup.Record { return nil }
+// publishNothing is the Publish function of a step that only does work.
+func publishNothing(*metagroup.State) []metagroup.Record { return nil }
 
-// forget returns a Publish function that removes a descriptor.
-func forget(id catalog.ID) func(*metagroup.State) []metagroup.Record {
+// publishRemoval returns a Publish function that removes a descriptor.
+func publishRemoval(id catalog.ID) func(*metagroup.State) []metagroup.Record {
 	return func(s *metagroup.State) []metagroup.Record {
 		if s.Catalog.Collection(id) == nil {
 			return nil

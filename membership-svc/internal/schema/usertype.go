@@ -20,7 +20,7 @@ func (b *changeBuilder) putType(t *catalog.Type) error {
 	old, restored := catalog.Types.Get(b.s.Catalog, t.ID.Key()), t.ID != 0 && t.Version == 0
 	switch {
 	case t.ID == 0:
-		t.ID = catalog.TypeID(b.id())
+		t.ID = catalog.TypeID(b.allocateID())
 	case restored && old == nil:
 	case restored:
 		if t.Version = old.Version; !reflect.DeepEqual(t, old) {
@@ -60,7 +60,7 @@ func (b *changeBuilder) putType(t *catalog.Type) error {
 			return err
 		}
 	}
-	if b.nesting(t, map[catalog.ID]int{}) > maxNesting {
+	if b.nestingDepth(t, map[catalog.ID]int{}) > maxNesting {
 		return dberr.New(dberr.ProgramLimitExceeded, "types can be nested at most %d deep", maxNesting)
 	}
 	return nil
@@ -125,7 +125,7 @@ func (b *changeBuilder) assignTypeIDs(t *catalog.Type) error {
 	}
 	for _, id := range ids {
 		if *id == 0 {
-			*id = b.id()
+			*id = b.allocateID()
 		}
 		if *id >= catalog.MaxTyped {
 			return dberr.New(dberr.ProgramLimitExceeded, "there are no OIDs left for types")
@@ -135,13 +135,13 @@ func (b *changeBuilder) assignTypeIDs(t *catalog.Type) error {
 	return nil
 }
 
-func (b *changeBuilder) nesting(t *catalog.Type, known map[catalog.ID]int) int {
+func (b *changeBuilder) nestingDepth(t *catalog.Type, known map[catalog.ID]int) int {
 	if known[t.ID] == 0 {
 		known[t.ID] = 1
 		for i := range t.Columns {
 			id, _ := catalog.ElemOID(t.Columns[i].TypeOID())
 			if inner := b.s.Catalog.Type(id); inner != nil {
-				known[t.ID] = max(known[t.ID], 1+b.nesting(inner, known))
+				known[t.ID] = max(known[t.ID], 1+b.nestingDepth(inner, known))
 			}
 		}
 	}

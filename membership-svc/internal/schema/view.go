@@ -33,13 +33,13 @@ func (b *changeBuilder) checkView(c *catalog.Collection) error {
 // running job.
 func (b *changeBuilder) checkSources(v *catalog.View) error {
 	for _, s := range v.Sources {
-		of, err := b.current(s.ID)
+		of, err := b.idleCollection(s.ID)
 		if err != nil {
 			return err
 		}
 		for _, id := range s.Columns {
 			if _, err := publicColumn(of, id); err != nil {
-				return errSchemaChanged("a column of %s no longer exists", described(of))
+				return errSchemaChanged("a column of %s no longer exists", describeCollection(of))
 			}
 		}
 	}
@@ -54,30 +54,30 @@ func (b *changeBuilder) prepareView(n *catalog.Collection, a *catalog.Action) er
 		if n.View == nil || a.SetView.View == nil {
 			return dberr.New(dberr.WrongObjectType, "%q is not a view", n.Name)
 		}
-		after := next(n, func(n *catalog.Collection) { applyAction(n, a) })
+		after := nextVersion(n, func(n *catalog.Collection) { applyAction(n, a) })
 		if err := defineColumns(after); err != nil {
 			return err
 		}
 		return b.checkView(after)
 	case a.DropColumn != 0:
-		if views, column := b.viewing(n, a.DropColumn); len(views) > 0 {
+		if views, column := b.viewsUsingColumn(n, a.DropColumn); len(views) > 0 {
 			var lines []string
 			for _, v := range views {
-				lines = append(append(lines, described(v)+" depends on column "+expr.QuoteIdent(column)+" of "+described(n)), b.dependents(v.ID)...)
+				lines = append(append(lines, describeCollection(v)+" depends on column "+expr.QuoteIdent(column)+" of "+describeCollection(n)), b.describeDependents(v.ID)...)
 			}
-			return stillUsed("column "+expr.QuoteIdent(column)+" of "+described(n)+" because other objects depend on it", lines)
+			return stillUsed("column "+expr.QuoteIdent(column)+" of "+describeCollection(n)+" because other objects depend on it", lines)
 		}
 	case a.SetType != nil:
-		if views, column := b.viewing(n, a.SetType.Column); len(views) > 0 {
+		if views, column := b.viewsUsingColumn(n, a.SetType.Column); len(views) > 0 {
 			return dberr.New(dberr.FeatureNotSupported, "cannot alter type of a column used by a view or rule").
-				WithDetail("rule _RETURN on %s depends on column %q", described(views[0]), column)
+				WithDetail("rule _RETURN on %s depends on column %q", describeCollection(views[0]), column)
 		}
 	}
 	return nil
 }
 
-// viewing returns the views that use a column, and the column's name.
-func (b *changeBuilder) viewing(c *catalog.Collection, column uint32) ([]*catalog.Collection, string) {
+// viewsUsingColumn returns the views that use a column, and the column's name.
+func (b *changeBuilder) viewsUsingColumn(c *catalog.Collection, column uint32) ([]*catalog.Collection, string) {
 	if col := c.Column(column); col != nil {
 		return b.s.Catalog.Viewing(c.ID, column), col.Name
 	}
@@ -87,22 +87,22 @@ func (b *changeBuilder) viewing(c *catalog.Collection, column uint32) ([]*catalo
 // checkNoDependentViews returns an error if a remaining view or policy uses a dropped collection. named holds
 // the collections that the statement names, and all also includes those dropped with them.
 func (b *changeBuilder) checkNoDependentViews(named, all []catalog.ID) error {
-	lines := b.dependents(all...)
+	lines := b.describeDependents(all...)
 	for _, id := range all {
 		if c := b.s.Catalog.Collection(id); c != nil {
-			lines = append(lines, b.policiesOn(id, 0, described(c), all)...)
+			lines = append(lines, b.policiesOn(id, 0, describeCollection(c), all)...)
 		}
 	}
 	if len(lines) == 0 {
 		return nil
 	}
 	if c := b.s.Catalog.Collection(named[0]); len(named) == 1 && c != nil {
-		return stillUsed(described(c)+" because other objects depend on it", lines)
+		return stillUsed(describeCollection(c)+" because other objects depend on it", lines)
 	}
 	return stillUsed("desired object(s) because other objects depend on them", lines)
 }
 
-func (b *changeBuilder) dependents(ids ...catalog.ID) (lines []string) {
+func (b *changeBuilder) describeDependents(ids ...catalog.ID) (lines []string) {
 	for _, d := range b.s.Catalog.Dependents(ids...) {
 		lines = append(lines, describeEntity(d.Entity)+" depends on "+describeEntity(d.On))
 	}
@@ -118,6 +118,8 @@ func stillUsed(what string, lines []string) error {
 		WithHint("Use DROP ... CASCADE to drop the dependent objects too.")
 }
 
-func described(c *catalog.Collection) string { return c.Kind() + " " + expr.QuoteIdent(c.Name) }
+func describeCollection(c *catalog.Collection) string {
+	return c.Kind() + " " + expr.QuoteIdent(c.Name)
+}
 
 func describeEntity(e catalog.Entity) string { return e.Type + " " + expr.QuoteIdent(e.Name) }
