@@ -96,10 +96,10 @@ func (s *Service) Horizon(ctx context.Context) (uint64, error) {
 	if err := s.checkReady(); err != nil {
 		return 0, err
 	}
-	return s.oracle.Horizon(ctx, s.window())
+	return s.oracle.Horizon(ctx, s.gcWindow())
 }
 
-func (s *Service) window() time.Duration {
+func (s *Service) gcWindow() time.Duration {
 	if v, ok := s.group.State().Catalog.Setting(schema.GCWindow); ok {
 		if d, err := time.ParseDuration(v); err == nil {
 			return max(d, schema.MinGCWindow)

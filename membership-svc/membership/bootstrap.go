@@ -26,7 +26,7 @@ func (s *Service) bootstrap(ctx context.Context) error {
 		return err
 	}
 	if s.group.State().Cluster == nil {
-		password, err := s.password()
+		password, err := s.initialPassword()
 		if err != nil {
 			return err
 		}
@@ -36,7 +36,7 @@ func (s *Service) bootstrap(ctx context.Context) error {
 	}
 	var heirs []string
 	_, err := s.group.Update(ctx, func(st *metagroup.State) ([]metagroup.Record, error) {
-		records, err := register(st, s.self(st.Catalog.Node(s.node)))
+		records, err := registrationRecords(st, s.ownNodeRecord(st.Catalog.Node(s.node)))
 		if heirs = nil; err == nil && lacksRights(st) {
 			var more []metagroup.Record
 			more, heirs = upgradeToPrivileges(st, s.now())
@@ -49,7 +49,7 @@ func (s *Service) bootstrap(ctx context.Context) error {
 			ID: rand.Text(), Created: s.now().UnixMicro(), HasPrivileges: true,
 			Shards: s.cfg.InitialShards, Replication: s.cfg.Replication, StorageNodes: s.cfg.InitialStorageNodes,
 		}
-		if shards := placement.First(goal(&cluster), []*catalog.Node{&s.peers.Self}); shards != nil {
+		if shards := placement.First(placementGoal(&cluster), []*catalog.Node{&s.peers.Self}); shards != nil {
 			records = append(records, catalog.ShardMap.Put(&shards))
 		}
 		return append(records,
@@ -69,8 +69,8 @@ func (s *Service) bootstrap(ctx context.Context) error {
 	return nil
 }
 
-// goal returns the placement settings of a cluster, with defaults applied.
-func goal(c *metagroup.Cluster) placement.Goal {
+// placementGoal returns the placement settings of a cluster, with defaults applied.
+func placementGoal(c *metagroup.Cluster) placement.Goal {
 	g := placement.Goal{Shards: c.Shards, Replication: c.Replication, StorageNodes: c.StorageNodes}
 	if g.Shards == 0 {
 		g.Shards = defaultShards
@@ -81,10 +81,10 @@ func goal(c *metagroup.Cluster) placement.Goal {
 	return g
 }
 
-// password returns the first user's password. It prefers the configured one, and then one written
+// initialPassword returns the first user's password. It prefers the configured one, and then one written
 // by an interrupted first start. Otherwise it generates a password and writes it to the file before
 // anything depends on it.
-func (s *Service) password() (string, error) {
+func (s *Service) initialPassword() (string, error) {
 	if s.cfg.Password != "" {
 		return s.cfg.Password, nil
 	}

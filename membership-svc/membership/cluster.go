@@ -85,7 +85,7 @@ func (s *Service) Status() rpcclient.ClusterStatus {
 	st.Members = s.Members()
 	st.Nodes, st.Shards, st.SchemaChanges = uint32(len(state.Catalog.Nodes())), uint32(len(state.Catalog.Shards())), uint32(len(state.Jobs))
 	if c := state.Cluster; c != nil {
-		g := goal(c)
+		g := placementGoal(c)
 		st.ClusterID, st.Replication, st.InitialStorageNodes = c.ID, uint32(g.Replication), uint32(g.StorageNodes)
 	}
 	return st
@@ -110,16 +110,16 @@ func (s *Service) isMember(node string) bool {
 
 // Nodes returns the processes and their liveness. It requires leadership.
 func (s *Service) Nodes() ([]rpcclient.NodeStatus, error) {
-	if err := s.leading(); err != nil {
+	if err := s.checkLeader(); err != nil {
 		return nil, err
 	}
 	all := []rpcclient.NodeStatus{}
 	snap := s.group.State().Catalog
-	replicas, leads := counts(snap.Shards())
+	replicas, leads := countReplicasAndLeaders(snap.Shards())
 	for _, n := range snap.Nodes() {
 		all = append(all, rpcclient.NodeStatus{
 			Name: n.Name, Role: string(n.Role), Control: n.Control, Transport: n.Transport, Epoch: n.Epoch, Version: n.Version,
-			State: string(n.State), Liveness: s.alive(n.Name), Decommissioning: n.Decommissioning,
+			State: string(n.State), Liveness: s.nodeLiveness(n.Name), Decommissioning: n.Decommissioning,
 			Replicas: replicas[n.Name], Leads: leads[n.Name],
 		})
 	}
@@ -143,7 +143,7 @@ var livenessNames = map[liveness.State]rpcclient.Liveness{
 // considered dead.
 const neverSeenTimeout = 5 * time.Second
 
-func (s *Service) alive(node string) rpcclient.Liveness {
+func (s *Service) nodeLiveness(node string) rpcclient.Liveness {
 	switch {
 	case node == s.node:
 		return rpcclient.Alive
@@ -151,13 +151,13 @@ func (s *Service) alive(node string) rpcclient.Liveness {
 		return rpcclient.Unknown
 	}
 	state := s.peers.Liveness.State(node)
-	if a := s.absent.Load(); state == liveness.Unknown && a != nil && a.longer(node, neverSeenTimeout, time.Now()) {
+	if a := s.absent.Load(); state == liveness.Unknown && a != nil && a.unresponsiveLongerThan(node, neverSeenTimeout, time.Now()) {
 		return rpcclient.Dead // It died before this member became the leader.
 	}
 	return livenessNames[state]
 }
 
-func (s *Service) leading() error {
+func (s *Service) checkLeader() error {
 	if err := s.checkReady(); err != nil {
 		return err
 	}
@@ -167,7 +167,7 @@ func (s *Service) leading() error {
 
 // AddMember makes a membership process a voter of the metadata group.
 func (s *Service) AddMember(ctx context.Context, node string) error {
-	if err := s.leading(); err != nil {
+	if err := s.checkLeader(); err != nil {
 		return err
 	}
 	n := s.group.State().Catalog.Node(node)
@@ -188,7 +188,7 @@ func (s *Service) AddMember(ctx context.Context, node string) error {
 
 // RemoveMember removes a process from the metadata group.
 func (s *Service) RemoveMember(ctx context.Context, node string) error {
-	if err := s.leading(); err != nil {
+	if err := s.checkLeader(); err != nil {
 		return err
 	}
 	if !s.isMember(node) {
@@ -206,7 +206,7 @@ func (s *Service) RemoveMember(ctx context.Context, node string) error {
 // TransferLeader transfers leadership of the metadata group to a member. If to is empty, it chooses
 // the most up-to-date one.
 func (s *Service) TransferLeader(ctx context.Context, to string) error {
-	if err := s.leading(); err != nil {
+	if err := s.checkLeader(); err != nil {
 		return err
 	}
 	return s.raft.Transfer(ctx, to)

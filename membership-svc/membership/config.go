@@ -54,7 +54,7 @@ const (
 	maxStorageNodes = 1000
 )
 
-func (c *Config) complete() {
+func (c *Config) applyDefaults() {
 	if c.InitialShards == 0 {
 		c.InitialShards = defaultShards
 	}
@@ -105,7 +105,7 @@ func (c *Config) Validate() error {
 // Configure registers the settings. The password comes from NODEDB_PASSWORD and has no flag,
 // because other users can see a command line.
 func (s *Service) Configure(set *config.Set) {
-	s.cfg.complete()
+	s.cfg.applyDefaults()
 	if s.cfg.ForgetAfter == 0 {
 		s.cfg.ForgetAfter = defaultForgetAfter
 	}

@@ -20,7 +20,7 @@ type controls struct {
 	closed bool
 }
 
-func (c *controls) to(addr string, creds credentials.TransportCredentials) (*grpc.ClientConn, error) {
+func (c *controls) connectTo(addr string, creds credentials.TransportCredentials) (*grpc.ClientConn, error) {
 	c.mu.Lock()
 	defer c.mu.Unlock()
 	if c.closed {
@@ -43,8 +43,8 @@ func (c *controls) to(addr string, creds credentials.TransportCredentials) (*grp
 	return conn, nil
 }
 
-// keep closes the connections to all addresses that are not in addrs.
-func (c *controls) keep(addrs map[string]bool) {
+// closeAllExcept closes the connections to all addresses that are not in addrs.
+func (c *controls) closeAllExcept(addrs map[string]bool) {
 	c.mu.Lock()
 	defer c.mu.Unlock()
 	for addr, conn := range c.conns {
@@ -84,6 +84,6 @@ func (s *Service) Control(node string) (grpc.ClientConnInterface, error) {
 	for _, n := range snap.Nodes() {
 		addrs[n.Control] = true
 	}
-	s.controls.keep(addrs)
-	return s.controls.to(n.Control, s.credentials)
+	s.controls.closeAllExcept(addrs)
+	return s.controls.connectTo(n.Control, s.credentials)
 }

@@ -16,7 +16,7 @@ import (
 // progress. It only records the request in the catalog. The placement loop of whichever member is
 // the leader executes it.
 func (s *Service) Decommission(ctx context.Context, node string, cancel bool) (*rpcclient.Decommissioning, error) {
-	if err := s.leading(); err != nil {
+	if err := s.checkLeader(); err != nil {
 		return nil, err
 	}
 	st, err := s.group.Update(ctx, func(st *metagroup.State) ([]metagroup.Record, error) {
@@ -27,7 +27,7 @@ func (s *Service) Decommission(ctx context.Context, node string, cancel bool) (*
 		case n.Decommissioning == !cancel:
 			return nil, nil
 		case !cancel:
-			if err := placement.CheckDecommission(s.view(st), node); err != nil {
+			if err := placement.CheckDecommission(s.placementView(st), node); err != nil {
 				return nil, err
 			}
 		}
@@ -50,18 +50,18 @@ func (s *Service) Decommission(ctx context.Context, node string, cancel bool) (*
 			d.Moving = append(d.Moving, sh.ID)
 		}
 	}
-	d.Done = !cancel && !hosts(st.Catalog.Shards(), node)
+	d.Done = !cancel && !hostsAnyShard(st.Catalog.Shards(), node)
 	return d, nil
 }
 
 // MoveReplica starts moving a replica. The placement loop of whichever member is the leader
 // completes the move.
 func (s *Service) MoveReplica(ctx context.Context, shard uint32, from, to string) error {
-	if err := s.leading(); err != nil {
+	if err := s.checkLeader(); err != nil {
 		return err
 	}
 	_, err := s.group.Update(ctx, func(st *metagroup.State) ([]metagroup.Record, error) {
-		if err := placement.CheckMove(s.view(st), shard, from, to); err != nil {
+		if err := placement.CheckMove(s.placementView(st), shard, from, to); err != nil {
 			return nil, err
 		}
 		next, ok := placement.Apply(st.Catalog.Shards(), placement.Step{Shard: shard, Node: to, Do: placement.Begin, From: from})
@@ -76,7 +76,7 @@ func (s *Service) MoveReplica(ctx context.Context, shard uint32, from, to string
 // SplitShard starts splitting a shard at a vshard, or in the middle if at is 0. The placement loop
 // of whichever member is the leader completes the split.
 func (s *Service) SplitShard(ctx context.Context, shard uint32, at uint16) (*catalog.Split, error) {
-	if err := s.leading(); err != nil {
+	if err := s.checkLeader(); err != nil {
 		return nil, err
 	}
 	if err := s.checkParentSplitFinished(ctx, shard); err != nil {
@@ -85,7 +85,7 @@ func (s *Service) SplitShard(ctx context.Context, shard uint32, at uint16) (*cat
 	var split *catalog.Split
 	_, err := s.group.Update(ctx, func(st *metagroup.State) ([]metagroup.Record, error) {
 		var err error
-		if split, err = placement.CheckSplit(s.view(st), shard, at); err != nil {
+		if split, err = placement.CheckSplit(s.placementView(st), shard, at); err != nil {
 			return nil, err
 		}
 		next := slices.Clone(st.Catalog.Shards())
@@ -102,7 +102,7 @@ func (s *Service) SplitShard(ctx context.Context, shard uint32, at uint16) (*cat
 // checkParentSplitFinished returns an error if a replica has not yet finished the split that created this shard.
 // That replica may still need the shard's data.
 func (s *Service) checkParentSplitFinished(ctx context.Context, shard uint32) error {
-	sh, err := s.shard(shard)
+	sh, err := s.findShard(shard)
 	if err != nil || sh.Parent == 0 {
 		return err
 	}
@@ -116,8 +116,8 @@ func (s *Service) checkParentSplitFinished(ctx context.Context, shard uint32) er
 	return nil
 }
 
-// counts returns the number of replicas, including learners, and of preferred leaders on each node.
-func counts(shards []catalog.Shard) (replicas, leads map[string]uint32) {
+// countReplicasAndLeaders returns the number of replicas, including learners, and of preferred leaders on each node.
+func countReplicasAndLeaders(shards []catalog.Shard) (replicas, leads map[string]uint32) {
 	replicas, leads = map[string]uint32{}, map[string]uint32{}
 	for i := range shards {
 		for _, r := range shards[i].Replicas {

@@ -16,18 +16,18 @@ import (
 // Explain returns the cluster's problems. It requires leadership, unless there is no leader, which
 // it then reports as the problem.
 func (s *Service) Explain(ctx context.Context) ([]rpcclient.Finding, error) {
-	if err := s.leading(); err != nil {
+	if err := s.checkLeader(); err != nil {
 		if e, ok := dberr.As(err); ok && (e.Code == dberr.NoLeader || e.Code == dberr.NotLeader && e.Leader == "") {
 			return explain.Leaderless(s.node, s.Members()), nil
 		}
 		return nil, err
 	}
-	return explain.Explain(s.facts(ctx, s.group.State())), nil
+	return explain.Explain(s.gatherFacts(ctx, s.group.State())), nil
 }
 
-// facts gathers the status of all nodes and shards. Each request is limited to shardCall.
-func (s *Service) facts(ctx context.Context, state *metagroup.State) *explain.Facts {
-	g := goal(state.Cluster)
+// gatherFacts gathers the status of all nodes and shards. Each request is limited to shardCall.
+func (s *Service) gatherFacts(ctx context.Context, state *metagroup.State) *explain.Facts {
+	g := placementGoal(state.Cluster)
 	f := &explain.Facts{
 		Now: time.Now(), Members: s.Members(), Replication: g.Replication, StorageNodes: g.StorageNodes, ReplaceAfter: s.cfg.ReplaceAfter,
 		Nodes: make([]explain.Node, len(state.Catalog.Nodes())), Shards: make([]explain.Shard, len(state.Catalog.Shards())),
@@ -64,9 +64,9 @@ func (s *Service) facts(ctx context.Context, state *metagroup.State) *explain.Fa
 }
 
 func (s *Service) aboutNode(ctx context.Context, n *catalog.Node, v *rpcclient.View, a *nodeTimers, now time.Time) explain.Node {
-	about := explain.Node{Node: *n, Liveness: s.alive(n.Name), Seen: v.Of(n.Name)}
+	about := explain.Node{Node: *n, Liveness: s.nodeLiveness(n.Name), Seen: v.Of(n.Name)}
 	if a != nil {
-		about.Unresponsive, about.Draining = a.since(n.Name, now)
+		about.Unresponsive, about.Draining = a.elapsedTimes(n.Name, now)
 	}
 	conn, err := s.Control(n.Name)
 	if err == nil {

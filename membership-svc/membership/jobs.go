@@ -17,7 +17,7 @@ func (s *Service) SchemaJobs(ctx context.Context) ([]rpcclient.SchemaJob, error)
 
 // CancelSchemaJob rolls back a schema job, or removes a halted one.
 func (s *Service) CancelSchemaJob(ctx context.Context, id uint64) error {
-	if err := s.leading(); err != nil {
+	if err := s.checkLeader(); err != nil {
 		return err
 	}
 	err := s.engine.Cancel(ctx, id)

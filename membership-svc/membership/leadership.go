@@ -87,7 +87,7 @@ const announceTime = 300 * time.Millisecond
 // handOver transfers leadership before this process stops. It first waits for the catalog to record
 // that the process is stopping, which cannot happen while there is no leader.
 func (s *Service) handOver(ctx context.Context) error {
-	if s.leading() != nil || s.raft.IsOnlyVoter() {
+	if s.checkLeader() != nil || s.raft.IsOnlyVoter() {
 		return nil
 	}
 	known, cancel := context.WithTimeout(ctx, announceTime)
@@ -111,9 +111,9 @@ func leaderGone(err error) bool {
 	return errors.Is(err, dberr.NotLeader) || errors.Is(err, dberr.NoLeader) || errors.Is(err, dberr.StatementCompletionUnknown)
 }
 
-// self returns the node record with which this process registers. If the process does not know its
+// ownNodeRecord returns the node record with which this process registers. If the process does not know its
 // key ID, the registered one is kept.
-func (s *Service) self(known *catalog.Node) catalog.Node {
+func (s *Service) ownNodeRecord(known *catalog.Node) catalog.Node {
 	self := s.peers.Self
 	if self.Key == "" && known != nil {
 		self.Key = known.Key
@@ -162,7 +162,7 @@ func (s *Service) keepRegistered(ctx context.Context) error {
 		switch known := state.Catalog.Node(s.node); {
 		case now.Leading && lacksRights(state):
 			err = s.bootstrap(ctx)
-		case known != nil && *known == asRegistered(s.self(known), known):
+		case known != nil && *known == asRegistered(s.ownNodeRecord(known), known):
 			failures = 0
 		case now.Leading:
 			err = s.bootstrap(ctx)

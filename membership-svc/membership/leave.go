@@ -12,27 +12,27 @@ import (
 	"nodedb.internal/services/schema/catalog"
 )
 
-// leaves reports whether a graceful stop removes a process from the cluster. That is true for
+// leavesOnStop reports whether a graceful stop removes a process from the cluster. That is true for
 // gateways and frontends, which are stateless, and for a storage process that has been
 // decommissioned.
-func leaves(shards []catalog.Shard, n *catalog.Node) bool {
+func leavesOnStop(shards []catalog.Shard, n *catalog.Node) bool {
 	switch n.Role {
 	case catalog.RoleGateway, catalog.RoleFrontend:
 		return true
 	case catalog.RoleStorage:
-		return n.Decommissioning && !hosts(shards, n.Name)
+		return n.Decommissioning && !hostsAnyShard(shards, n.Name)
 	}
 	return false
 }
 
-// hosts reports whether a node has a replica or a learner of any shard.
-func hosts(shards []catalog.Shard, node string) bool {
+// hostsAnyShard reports whether a node has a replica or a learner of any shard.
+func hostsAnyShard(shards []catalog.Shard, node string) bool {
 	return slices.ContainsFunc(shards, func(sh catalog.Shard) bool { return sh.On(node) || sh.Learner == node })
 }
 
 // Leave removes a permanently stopped process from the node list.
 func (s *Service) Leave(ctx context.Context, node string) error {
-	if err := s.leading(); err != nil {
+	if err := s.checkLeader(); err != nil {
 		return err
 	}
 	_, err := s.group.Update(ctx, func(st *metagroup.State) ([]metagroup.Record, error) {
@@ -43,7 +43,7 @@ func (s *Service) Leave(ctx context.Context, node string) error {
 		case s.isMember(node):
 			return nil, dberr.New(dberr.ObjectInUse, "%q is a member of the metadata group", node).
 				WithHint("Remove it from the group first: nodedb cluster member remove %s", node)
-		case hosts(st.Catalog.Shards(), node):
+		case hostsAnyShard(st.Catalog.Shards(), node):
 			return nil, dberr.New(dberr.ObjectInUse, "%q has replicas of shards", node).
 				WithHint("Move them first: nodedb cluster decommission %s", node)
 		case n.State != catalog.Left && !s.isUnresponsive(node):
@@ -116,9 +116,9 @@ func trackSince(since map[string]time.Time, nodes map[string]*catalog.Node, now 
 	}
 }
 
-// since returns how long a process has been unresponsive and how long it has been draining. Each is
+// elapsedTimes returns how long a process has been unresponsive and how long it has been draining. Each is
 // 0 if it is not.
-func (a *nodeTimers) since(node string, now time.Time) (silent, draining time.Duration) {
+func (a *nodeTimers) elapsedTimes(node string, now time.Time) (silent, draining time.Duration) {
 	a.mu.Lock()
 	defer a.mu.Unlock()
 	if t, ok := a.silent[node]; ok {
@@ -130,10 +130,10 @@ func (a *nodeTimers) since(node string, now time.Time) (silent, draining time.Du
 	return silent, draining
 }
 
-// longer reports whether a process has been unresponsive for longer than d. It returns false if d
+// unresponsiveLongerThan reports whether a process has been unresponsive for longer than d. It returns false if d
 // is 0.
-func (a *nodeTimers) longer(node string, d time.Duration, now time.Time) bool {
-	silent, _ := a.since(node, now)
+func (a *nodeTimers) unresponsiveLongerThan(node string, d time.Duration, now time.Time) bool {
+	silent, _ := a.elapsedTimes(node, now)
 	return d > 0 && silent > d
 }
 
@@ -142,7 +142,7 @@ func (a *nodeTimers) longer(node string, d time.Duration, now time.Time) bool {
 func (s *Service) removeStaleNodes(ctx context.Context, state *metagroup.State, a *nodeTimers, now time.Time) error {
 	var gone []catalog.Node
 	for _, n := range state.Catalog.Nodes() {
-		if a.longer(n.Name, s.cfg.ForgetAfter, now) && (n.State == catalog.Left || leaves(state.Catalog.Shards(), n)) {
+		if a.unresponsiveLongerThan(n.Name, s.cfg.ForgetAfter, now) && (n.State == catalog.Left || leavesOnStop(state.Catalog.Shards(), n)) {
 			gone = append(gone, *n)
 		}
 	}
@@ -151,7 +151,7 @@ func (s *Service) removeStaleNodes(ctx context.Context, state *metagroup.State, 
 	}
 	_, err := s.group.Update(ctx, func(st *metagroup.State) (records []metagroup.Record, _ error) {
 		for _, g := range gone {
-			if n := st.Catalog.Node(g.Name); n != nil && *n == g && !hosts(st.Catalog.Shards(), g.Name) {
+			if n := st.Catalog.Node(g.Name); n != nil && *n == g && !hostsAnyShard(st.Catalog.Shards(), g.Name) {
 				records = append(records, catalog.Nodes.Drop(g.Name))
 			}
 		}

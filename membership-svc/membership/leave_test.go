@@ -14,7 +14,7 @@ func TestSilenceBeginsAnewWithEachWord(t *testing.T) {
 	silent := func(string) bool { return true }
 	look := func(after time.Duration, s catalog.NodeState) (since time.Duration) {
 		a.observe([]*catalog.Node{{Name: "g1", State: s}}, silent, began.Add(after))
-		since, _ = a.since("g1", began.Add(after))
+		since, _ = a.elapsedTimes("g1", began.Add(after))
 		return since.Round(time.Second)
 	}
 	for _, c := range []struct {

@@ -22,9 +22,9 @@ const (
 	placeEvery = 5 * time.Second
 )
 
-// place runs the placement loop while this member is the leader. It creates the shard map once
+// runPlacement runs the placement loop while this member is the leader. It creates the shard map once
 // there are enough storage processes, and then keeps the replicas where they should be.
-func (s *Service) place(ctx context.Context) error {
+func (s *Service) runPlacement(ctx context.Context) error {
 	m := &movers{running: map[uint32]bool{}, ended: make(chan struct{}, 1), moving: &s.moving}
 	defer m.wg.Wait()
 	var r *leaderTerm
@@ -45,7 +45,7 @@ func (s *Service) place(ctx context.Context) error {
 			again = time.After(placeEvery)
 			now := time.Now()
 			r.absent.observe(state.Catalog.Nodes(), s.isUnresponsive, now)
-			s.promote(r.ctx, state, m)
+			s.promoteLearners(r.ctx, state, m)
 			err := errors.Join(s.placeNow(r, state, m), s.removeStaleNodes(r.ctx, state, r.absent, now))
 			if err != nil && ctx.Err() == nil && !leaderGone(err) {
 				s.log.Warn("shard placement failed; retrying", "error", err)
@@ -95,8 +95,8 @@ type movers struct {
 	running map[uint32]bool
 }
 
-// begin reserves a shard. It returns false if the shard is already being moved.
-func (m *movers) begin(shard uint32) bool {
+// reserveShard reserves a shard. It returns false if the shard is already being moved.
+func (m *movers) reserveShard(shard uint32) bool {
 	m.mu.Lock()
 	defer m.mu.Unlock()
 	if m.running[shard] {
@@ -107,14 +107,14 @@ func (m *movers) begin(shard uint32) bool {
 	return true
 }
 
-// try runs a step in the background, unless the shard already has a running step. After an error,
+// tryStep runs a step in the background, unless the shard already has a running step. After an error,
 // the shard stays reserved for placePause.
-func (m *movers) try(ctx context.Context, shard uint32, step func() error) {
-	if !m.begin(shard) {
+func (m *movers) tryStep(ctx context.Context, shard uint32, step func() error) {
+	if !m.reserveShard(shard) {
 		return
 	}
 	m.wg.Go(func() {
-		defer m.end(shard)
+		defer m.releaseShard(shard)
 		if err := step(); err != nil {
 			select {
 			case <-time.After(placePause):
@@ -124,7 +124,7 @@ func (m *movers) try(ctx context.Context, shard uint32, step func() error) {
 	})
 }
 
-func (m *movers) end(shard uint32) {
+func (m *movers) releaseShard(shard uint32) {
 	m.mu.Lock()
 	delete(m.running, shard)
 	m.moving.Add(-1)
@@ -140,12 +140,12 @@ func (s *Service) placeNow(r *leaderTerm, state *metagroup.State, m *movers) err
 	if len(state.Catalog.Shards()) == 0 {
 		return s.firstMap(ctx, state)
 	}
-	view, now := s.view(state), time.Now()
-	view.Gone = func(node string) bool { return r.absent.longer(node, s.cfg.ReplaceAfter, now) }
+	view, now := s.placementView(state), time.Now()
+	view.Gone = func(node string) bool { return r.absent.unresponsiveLongerThan(node, s.cfg.ReplaceAfter, now) }
 	view.Stuck, view.Avoid = r.copies.FindStalled(view.Shards, now)
 	for _, step := range placement.Next(view) {
-		m.try(ctx, step.Shard, func() error {
-			err := s.step(ctx, step, r.copies)
+		m.tryStep(ctx, step.Shard, func() error {
+			err := s.executeStep(ctx, step, r.copies)
 			if err != nil && ctx.Err() == nil {
 				s.log.Warn("placement step failed; retrying", "shard", step.Shard, "node", step.Node, "step", step.Do.String(), "error", err)
 			}
@@ -155,22 +155,22 @@ func (s *Service) placeNow(r *leaderTerm, state *metagroup.State, m *movers) err
 	return nil
 }
 
-// view returns the input for placement decisions. It marks no node as Gone.
-func (s *Service) view(state *metagroup.State) placement.View {
+// placementView returns the input for placement decisions. It marks no node as Gone.
+func (s *Service) placementView(state *metagroup.State) placement.View {
 	return placement.View{
-		Goal: goal(state.Cluster), Shards: state.Catalog.Shards(), Nodes: state.Catalog.Nodes(),
-		Down: s.dead, Gone: func(string) bool { return false },
+		Goal: placementGoal(state.Cluster), Shards: state.Catalog.Shards(), Nodes: state.Catalog.Nodes(),
+		Down: s.isDead, Gone: func(string) bool { return false },
 	}
 }
 
-// dead reports whether a node is considered dead.
-func (s *Service) dead(node string) bool { return s.alive(node) == rpcclient.Dead }
+// isDead reports whether a node is considered dead.
+func (s *Service) isDead(node string) bool { return s.nodeLiveness(node) == rpcclient.Dead }
 
-// step executes one placement step in the shard's Raft group, and then records it in the catalog.
+// executeStep executes one placement step in the shard's Raft group, and then records it in the catalog.
 // Any part of it may already have been done by this leader or an earlier one. It reports the
 // progress of a copy to copies.
-func (s *Service) step(ctx context.Context, step placement.Step, copies *placement.CopyTracker) error {
-	sh, err := s.shard(step.Shard)
+func (s *Service) executeStep(ctx context.Context, step placement.Step, copies *placement.CopyTracker) error {
+	sh, err := s.findShard(step.Shard)
 	if err != nil {
 		return err
 	}
@@ -231,7 +231,7 @@ func (s *Service) removeReplica(ctx context.Context, sh *catalog.Shard, node str
 	}
 	if st.Node == node {
 		heir := sh.Replicas[0]
-		if heir == node || s.dead(heir) {
+		if heir == node || s.isDead(heir) {
 			heir = "" // Choose the most up-to-date replica.
 		}
 		if _, err := s.callShardLeader(ctx, sh, wire.ShardRequest{Shard: sh.ID, Action: wire.ShardTransfer, Node: heir}); err != nil {
@@ -251,7 +251,7 @@ func (s *Service) firstMap(ctx context.Context, state *metagroup.State) error {
 		if len(st.Catalog.Shards()) > 0 {
 			return nil, nil
 		}
-		shards := placement.First(goal(st.Cluster), st.Catalog.Nodes())
+		shards := placement.First(placementGoal(st.Cluster), st.Catalog.Nodes())
 		if shards == nil {
 			return nil, nil
 		}

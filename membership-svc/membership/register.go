@@ -25,10 +25,10 @@ func asRegistered(self catalog.Node, known *catalog.Node) catalog.Node {
 	return self
 }
 
-// register returns the records that add a process to the catalog, or none if its record is up to
+// registrationRecords returns the records that add a process to the catalog, or none if its record is up to
 // date. It rejects a name that belongs to another process, and a registration from an earlier start
 // of a process that has since restarted.
-func register(st *metagroup.State, self catalog.Node) ([]metagroup.Record, error) {
+func registrationRecords(st *metagroup.State, self catalog.Node) ([]metagroup.Record, error) {
 	if err := self.Check(); err != nil {
 		return nil, err
 	}
@@ -52,7 +52,7 @@ func register(st *metagroup.State, self catalog.Node) ([]metagroup.Record, error
 			return nil, nil
 		}
 	}
-	if self.State == catalog.Left && !leaves(st.Catalog.Shards(), &self) {
+	if self.State == catalog.Left && !leavesOnStop(st.Catalog.Shards(), &self) {
 		self.State = catalog.Draining // Stopping does not remove this process from the cluster.
 		if known != nil && self == *known {
 			return nil, nil
@@ -91,7 +91,7 @@ func (s *Service) Register(ctx context.Context, self catalog.Node) error {
 		if st.Cluster == nil {
 			return nil, dberr.New(dberr.CannotConnectNow, "the cluster is still being created")
 		}
-		return register(st, self)
+		return registrationRecords(st, self)
 	})
 	if err != nil || self.Role != catalog.RoleAll || self.State != catalog.Serving {
 		return err
@@ -131,17 +131,17 @@ func learnersToPromote(members []rpcclient.MemberStatus, able func(node string) 
 // promoteTime is how long a learner may take to catch up and become a voter.
 const promoteTime = 10 * time.Second
 
-// promote promotes the learners that learnersToPromote selects.
-func (s *Service) promote(ctx context.Context, state *metagroup.State, m *movers) {
+// promoteLearners promotes the learners that learnersToPromote selects.
+func (s *Service) promoteLearners(ctx context.Context, state *metagroup.State, m *movers) {
 	able := func(node string) bool {
 		n := state.Catalog.Node(node)
-		return n != nil && n.Role == catalog.RoleAll && n.State == catalog.Serving && !n.Decommissioning && s.alive(node) == rpcclient.Alive
+		return n != nil && n.Role == catalog.RoleAll && n.State == catalog.Serving && !n.Decommissioning && s.nodeLiveness(node) == rpcclient.Alive
 	}
 	nodes := learnersToPromote(s.Members(), able)
 	if len(nodes) == 0 {
 		return
 	}
-	m.try(ctx, raftnet.Metadata, func() error {
+	m.tryStep(ctx, raftnet.Metadata, func() error {
 		ctx, cancel := context.WithTimeout(ctx, promoteTime)
 		defer cancel()
 		for _, node := range nodes {

@@ -22,7 +22,7 @@ type processes interface {
 // confirmedState returns a state that includes every change committed before the call. It requires
 // leadership.
 func (s *Service) confirmedState(ctx context.Context) (*metagroup.State, error) {
-	if err := s.leading(); err != nil {
+	if err := s.checkLeader(); err != nil {
 		return nil, err
 	}
 	if err := s.group.Confirm(ctx); err != nil {
@@ -43,7 +43,7 @@ func (s *Service) Version(ctx context.Context) (uint64, error) {
 // Digest returns the digest of the newest catalog. If doubt is true, the leader runs its own
 // recovery check first.
 func (s *Service) Digest(ctx context.Context, doubt bool) (d rpcclient.Digest, err error) {
-	if doubt && s.leading() == nil {
+	if doubt && s.checkLeader() == nil {
 		if _, err := s.processes.CheckServices(ctx); err != nil {
 			return d, err
 		}
@@ -61,7 +61,7 @@ func (s *Service) Digest(ctx context.Context, doubt bool) (d rpcclient.Digest, e
 
 // Confirm returns the names of the processes that do not confirm a catalog version.
 func (s *Service) Confirm(ctx context.Context, version uint64) ([]string, error) {
-	if err := s.leading(); err != nil {
+	if err := s.checkLeader(); err != nil {
 		return nil, err
 	}
 	return s.processes.Confirm(ctx, version), nil
@@ -69,7 +69,7 @@ func (s *Service) Confirm(ctx context.Context, version uint64) ([]string, error)
 
 // CheckAll runs the recovery check in all processes.
 func (s *Service) CheckAll(ctx context.Context) ([]rpcclient.Repair, error) {
-	if err := s.leading(); err != nil {
+	if err := s.checkLeader(); err != nil {
 		return nil, err
 	}
 	return s.processes.CheckAll(ctx), nil
@@ -106,10 +106,10 @@ func (s *Service) Audit(ctx context.Context, e audit.Event) error {
 	return err
 }
 
-// check is the service's part of the recovery check. It compares the catalog in memory with its
+// runRecoveryCheck is the service's part of the recovery check. It compares the catalog in memory with its
 // file, checks the records against each other, and verifies the audit log. It returns an error if
 // the catalog is unusable.
-func (s *Service) check(ctx context.Context) (found []rpcclient.Repair, err error) {
+func (s *Service) runRecoveryCheck(ctx context.Context) (found []rpcclient.Repair, err error) {
 	if err := s.checkReady(); err != nil {
 		return nil, err
 	}
@@ -134,7 +134,7 @@ func (s *Service) check(ctx context.Context) (found []rpcclient.Repair, err erro
 	if err := auditlog.Verify(st); err != nil {
 		add("audit log", err.Error(), rpcclient.LeftAsItIs)
 	}
-	for more := s.leading() == nil; more; {
+	for more := s.checkLeader() == nil; more; {
 		var aside []*rpcclient.Quarantined
 		_, err := s.group.Update(ctx, func(st *metagroup.State) (records []metagroup.Record, err error) {
 			records, aside, err = recovery.Quarantine(st, s.now())

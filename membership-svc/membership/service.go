@@ -107,7 +107,7 @@ var (
 
 // New returns the service, to be run by a process.
 func New(cfg Config, opts ...Option) *Service {
-	cfg.complete()
+	cfg.applyDefaults()
 	s := &Service{cfg: cfg, now: clock.Now, leads: newLeadership(), ready: make(chan struct{}), enrolled: make(chan struct{}, 1)}
 	for _, o := range opts {
 		o(s)
@@ -120,7 +120,7 @@ func (s *Service) Name() string { return "membership-svc" }
 
 // Build wires up the service and registers its startup and shutdown tasks with env.
 func (s *Service) Build(env *process.Env) error {
-	s.cfg.complete()
+	s.cfg.applyDefaults()
 	if err := s.cfg.Validate(); err != nil {
 		return err
 	}
@@ -135,7 +135,7 @@ func (s *Service) Build(env *process.Env) error {
 	if s.cfg.PasswordFile == "" {
 		s.cfg.PasswordFile = filepath.Join(env.DataDir(), "password")
 	}
-	s.register(env.Metrics())
+	s.registerMetrics(env.Metrics())
 	env.Serve(s)
 	env.Control(func(r grpc.ServiceRegistrar) { api.Register(r, s, control.PeerCertificate) })
 	env.Control(func(r grpc.ServiceRegistrar) { api.RegisterRecovery(r, env.Steward()) })
@@ -145,7 +145,7 @@ func (s *Service) Build(env *process.Env) error {
 		s.storage = env.Directory().Storage
 	}
 	if s.admission = env.Admission(); s.admission != nil {
-		s.admission.Issued, s.admission.Spend = s.issued, s.redeemToken
+		s.admission.Issued, s.admission.Spend = s.isIssuedToken, s.redeemToken
 	}
 	if s.keys = env.Keys(); s.keys != nil {
 		s.credentials = credentials.NewTLS(s.keys.Client(pki.Expect{}, "h2"))
@@ -154,12 +154,12 @@ func (s *Service) Build(env *process.Env) error {
 	env.Hold(lifecycle.WALRecovery, "metadata log", func(context.Context) error { return s.openLog(env.Fatal) })
 	env.Hold(lifecycle.CatalogOpen, "catalog", func(context.Context) error { return s.openCatalog(env.Fatal) })
 	env.Hold(lifecycle.MetadataReplay, "metadata group", func(ctx context.Context) error {
-		return s.join(ctx, env)
+		return s.joinGroup(ctx, env)
 	})
-	env.Check(s.check)
+	env.Check(s.runRecoveryCheck)
 	env.Trouble(s.haltedJobs)
 	env.Go(lifecycle.MetadataReplay, "registration", s.keepRegistered)
-	env.Go(lifecycle.MetadataReplay, "placement", s.place)
+	env.Go(lifecycle.MetadataReplay, "placement", s.runPlacement)
 	// Jobs need the shards, and must stop before the metadata group does.
 	env.Go(lifecycle.ShardReplay, "schema changes", func(ctx context.Context) error { return s.engine.Run(ctx) },
 		process.StopIn(lifecycle.DrainingControlPlane))
@@ -244,8 +244,8 @@ func (s *Service) initPeers(env *process.Env) error {
 	return s.peers.Self.Check()
 }
 
-// join starts the Raft group, and returns when this member can serve requests.
-func (s *Service) join(ctx context.Context, env *process.Env) error {
+// joinGroup starts the Raft group, and returns when this member can serve requests.
+func (s *Service) joinGroup(ctx context.Context, env *process.Env) error {
 	if s.findPeers == nil && env.Clustered() {
 		s.peers.Self = env.Self() // Its addresses may have been unknown during Build.
 	}
@@ -357,8 +357,8 @@ func (s *Service) closeLog() error {
 	return wal.Close()
 }
 
-// register registers the service's metrics. They report 0 until the service is ready.
-func (s *Service) register(r prometheus.Registerer) {
+// registerMetrics registers the service's metrics. They report 0 until the service is ready.
+func (s *Service) registerMetrics(r prometheus.Registerer) {
 	gauge := func(name, help string, f func() float64) {
 		r.MustRegister(prometheus.NewGaugeFunc(prometheus.GaugeOpts{
 			Namespace: "nodedb", Subsystem: "membership", Name: name, Help: help,

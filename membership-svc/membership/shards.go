@@ -123,8 +123,8 @@ func (s *Service) shardLeadership(ctx context.Context, sh *catalog.Shard) (leade
 	return leader, term, applied
 }
 
-// shard returns a shard of the newest map.
-func (s *Service) shard(id uint32) (*catalog.Shard, error) {
+// findShard returns a shard of the newest map.
+func (s *Service) findShard(id uint32) (*catalog.Shard, error) {
 	shards := s.group.State().Catalog.Shards()
 	for i := range shards {
 		if shards[i].ID == id {
@@ -140,7 +140,7 @@ func (s *Service) TransferShard(ctx context.Context, id uint32, to string) error
 	if err := s.checkReady(); err != nil {
 		return err
 	}
-	sh, err := s.shard(id)
+	sh, err := s.findShard(id)
 	if err != nil {
 		return err
 	}

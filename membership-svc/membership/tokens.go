@@ -42,7 +42,7 @@ func (s *Service) validTokens(st *metagroup.State) []metagroup.Token {
 
 // updateTokens passes the unexpired tokens to edit and stores the result.
 func (s *Service) updateTokens(ctx context.Context, edit func([]metagroup.Token) ([]metagroup.Token, error)) error {
-	if err := s.leading(); err != nil {
+	if err := s.checkLeader(); err != nil {
 		return err
 	}
 	_, err := s.group.Update(ctx, func(st *metagroup.State) ([]metagroup.Record, error) {
@@ -90,7 +90,7 @@ func (s *Service) CreateToken(ctx context.Context, r rpcclient.TokenRequest) (*r
 
 // Tokens returns the valid join tokens, the oldest first.
 func (s *Service) Tokens() ([]rpcclient.JoinToken, error) {
-	if err := s.leading(); err != nil {
+	if err := s.checkLeader(); err != nil {
 		return nil, err
 	}
 	var all []rpcclient.JoinToken
@@ -114,10 +114,10 @@ func (s *Service) RevokeToken(ctx context.Context, id string) error {
 	})
 }
 
-// issued reports whether a token came from CreateToken and is still valid. It requires leadership,
+// isIssuedToken reports whether a token came from CreateToken and is still valid. It requires leadership,
 // because a follower may not know yet that the token was created or revoked.
-func (s *Service) issued(token pki.Token) (bool, error) {
-	if err := s.leading(); err != nil {
+func (s *Service) isIssuedToken(token pki.Token) (bool, error) {
+	if err := s.checkLeader(); err != nil {
 		return false, err
 	}
 	return indexOf(s.validTokens(s.group.State()), token) >= 0, nil
