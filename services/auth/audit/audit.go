@@ -89,17 +89,17 @@ func (e Event) Text() string {
 	}
 	e.Actions = slices.Clone(e.Actions)
 	for i, a := range e.Actions {
-		e.Actions[i] = clip(a, maxName)
+		e.Actions[i] = truncateText(a, maxName)
 	}
 	for _, s := range []*string{&e.User, &e.SessionUser, &e.Address, &e.Txn} {
-		*s = clip(*s, maxName)
+		*s = truncateText(*s, maxName)
 	}
-	e.Statement = clip(e.Statement, 2*MaxStatement)
+	e.Statement = truncateText(e.Statement, 2*MaxStatement)
 	b, _ := json.Marshal(&e) // Strings, numbers and the current time always encode.
 	return string(b)
 }
 
-func clip(s string, n int) string { return strings.ToValidUTF8(s[:min(len(s), n)], "") }
+func truncateText(s string, n int) string { return strings.ToValidUTF8(s[:min(len(s), n)], "") }
 
 // Event decodes the entry. For a corrupt entry, it returns an event that says so.
 func (e *Entry) Event() (v Event) {

@@ -37,29 +37,29 @@ func Verify(log []*Entry, earlier Head) (Head, error) {
 	for i, e := range log {
 		switch {
 		case i > 0 && e.Number > head.Number+1:
-			return head, broken("entry %d was removed", head.Number+1)
+			return head, brokenLogError("entry %d was removed", head.Number+1)
 		case e.Text == "" && e.Hash == "":
-			return head, broken("entry %d was removed", e.Number)
+			return head, brokenLogError("entry %d was removed", e.Number)
 		case e.Hash != e.Sum():
-			return head, broken("entry %d was changed or inserted: it does not match its hash", e.Number)
+			return head, brokenLogError("entry %d was changed or inserted: it does not match its hash", e.Number)
 		case i > 0 && (e.Number <= head.Number || e.Previous != head.Hash):
-			return head, broken("entry %d does not follow entry %d: one of them was changed or inserted", e.Number, head.Number)
+			return head, brokenLogError("entry %d does not follow entry %d: one of them was changed or inserted", e.Number, head.Number)
 		case e.Number == earlier.Number && e.Hash != earlier.Hash, e.Number == earlier.Number+1 && e.Previous != earlier.Hash:
-			return head, broken("the entries up to %d do not match the given head", earlier.Number)
+			return head, brokenLogError("the entries up to %d do not match the given head", earlier.Number)
 		}
 		head = Head{e.Number, e.Hash}
 	}
 	if head.Number < earlier.Number {
-		return head, broken("entries %d to %d were removed", head.Number+1, earlier.Number)
+		return head, brokenLogError("entries %d to %d were removed", head.Number+1, earlier.Number)
 	}
 	if len(log) == 0 {
 		return head, nil
 	}
 	switch oldest, first := log[0].Number, log[len(log)-1].First; {
 	case oldest > first:
-		return head, broken("entries %d to %d were removed", first, oldest-1)
+		return head, brokenLogError("entries %d to %d were removed", first, oldest-1)
 	case oldest < first:
-		return head, broken("entry %d was inserted: the log begins at %d", oldest, first)
+		return head, brokenLogError("entry %d was inserted: the log begins at %d", oldest, first)
 	case earlier.Number > 0 && earlier.Number+1 < oldest:
 		return head, dberr.New(dberr.ObjectNotInPrerequisiteState, "the audit log is intact, but begins at entry %d: it cannot be compared with the head at %d", oldest, earlier.Number).
 			WithHint("Verify more often, or keep more entries: AUDIT KEEP.")
@@ -67,6 +67,6 @@ func Verify(log []*Entry, earlier Head) (Head, error) {
 	return head, nil
 }
 
-func broken(format string, args ...any) error {
+func brokenLogError(format string, args ...any) error {
 	return dberr.New(dberr.DataCorrupted, "the audit log is broken: "+format, args...)
 }
