@@ -31,14 +31,14 @@ func Trusting(snap *catalog.Snapshot) *Authorizer {
 // SchemaChanged if the affected object no longer exists.
 func (j *Authorizer) Change(c *catalog.Change) error {
 	switch {
-	case j.superuser():
+	case j.isSuperuser():
 		return j.checkNewOwnersExist(c)
 	case c.CreateCollection != nil:
 		return j.createCollection(&c.CreateCollection.Collection)
 	case c.DropCollections != nil:
-		return j.each(c.DropCollections.IDs, j.dropCollection)
+		return j.forEachCollection(c.DropCollections.IDs, j.dropCollection)
 	case c.EmptyCollections != nil:
-		return j.each(c.EmptyCollections.IDs, func(t *catalog.Collection) error { return j.MayTruncate(t, c.EmptyCollections.Restart) })
+		return j.forEachCollection(c.EmptyCollections.IDs, func(t *catalog.Collection) error { return j.MayTruncate(t, c.EmptyCollections.Restart) })
 	case c.AlterCollection != nil:
 		return j.withCollection(c.AlterCollection.ID, func(t *catalog.Collection) error { return j.alterCollection(t, c.AlterCollection.Actions) })
 	case c.CreateIndex != nil:
@@ -61,7 +61,7 @@ func (j *Authorizer) Change(c *catalog.Change) error {
 	case c.PutSetting != nil:
 		return j.putSetting(c.PutSetting.Name)
 	case c.Record != nil:
-		return j.record(c.Record)
+		return j.authorizeRecord(c.Record)
 	}
 	return errSuperuser
 }
@@ -95,8 +95,8 @@ func (j *Authorizer) checkNewOwnersExist(c *catalog.Change) error {
 	return nil
 }
 
-// record authorizes a change that directly puts or drops a record.
-func (j *Authorizer) record(r *catalog.Record) error {
+// authorizeRecord authorizes a change that directly puts or drops a record.
+func (j *Authorizer) authorizeRecord(r *catalog.Record) error {
 	switch v := r.Value.(type) {
 	case *catalog.Type:
 		return j.putType(v)
@@ -118,39 +118,39 @@ func (j *Authorizer) record(r *catalog.Record) error {
 }
 
 var (
-	errSuperuser = denied("must be superuser")
+	errSuperuser = permissionError("must be superuser")
 	errGone      = dberr.New(dberr.SchemaChanged, "the object of the statement no longer exists")
 )
 
-func denied(format string, args ...any) *dberr.Error {
+func permissionError(format string, args ...any) *dberr.Error {
 	return dberr.New(dberr.InsufficientPrivilege, format, args...)
 }
 
-func (j *Authorizer) superuser() bool { return j.role != nil && j.role.Superuser }
+func (j *Authorizer) isSuperuser() bool { return j.role != nil && j.role.Superuser }
 
 // MustOwn returns an error unless the client has the privileges of an object's owner. kind and name
 // describe the object in the error.
 func (j *Authorizer) MustOwn(owner, kind, name string) error {
-	if j.superuser() || j.rights.Owns(j.role, owner) {
+	if j.isSuperuser() || j.rights.Owns(j.role, owner) {
 		return nil
 	}
-	return denied("must be owner of %s %s", kind, name)
+	return permissionError("must be owner of %s %s", kind, name)
 }
 
-// has reports whether the client has at least one of the privileges.
-func (j *Authorizer) has(some catalog.Privileges, o catalog.Object, owner string) bool {
-	return j.superuser() || j.rights.Privileges(j.role, o, owner)&some != 0
+// hasAnyPrivilege reports whether the client has at least one of the privileges.
+func (j *Authorizer) hasAnyPrivilege(some catalog.Privileges, o catalog.Object, owner string) bool {
+	return j.isSuperuser() || j.rights.Privileges(j.role, o, owner)&some != 0
 }
 
 // forOwner returns the Authorizer for the role that will own an object. The client must be a member
 // of that role, so that it could regain the object with SET ROLE.
 func (j *Authorizer) forOwner(owner string) (*Authorizer, error) {
-	if j.superuser() {
+	if j.isSuperuser() {
 		return j, nil
 	}
 	to := j.rights.Role(owner)
 	if to == nil || !j.role.MemberOf(to.ID) {
-		return nil, denied("must be member of role \"%s\"", owner)
+		return nil, permissionError("must be member of role \"%s\"", owner)
 	}
 	return &Authorizer{snap: j.snap, rights: j.rights, by: j.by, role: to}, nil
 }

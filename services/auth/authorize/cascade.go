@@ -67,7 +67,7 @@ func (j *Authorizer) functionDroppable(name string) bool {
 // exprDroppable reports whether a stored expression depends on a droppable function, sequence or type.
 // stored may be nil.
 func (j *Authorizer) exprDroppable(stored *catalog.Expr) (goes bool) {
-	e := decoded(stored)
+	e := decodeStoredExpr(stored)
 	if e == nil {
 		return false
 	}
@@ -78,13 +78,13 @@ func (j *Authorizer) exprDroppable(stored *catalog.Expr) (goes bool) {
 	})
 	expr.Walk(e, func(x expr.Expr) bool {
 		call, ok := x.(*expr.Call)
-		goes = goes || ok && j.functionDroppable(called(call))
+		goes = goes || ok && j.functionDroppable(calledFunctionName(call))
 		return !goes
 	})
 	return goes
 }
 
-func decoded(stored *catalog.Expr) expr.Expr {
+func decodeStoredExpr(stored *catalog.Expr) expr.Expr {
 	if stored == nil {
 		return nil
 	}
@@ -109,7 +109,7 @@ func (j *Authorizer) columnDroppable(c *catalog.Collection, ids ...uint32) bool 
 
 func (j *Authorizer) checkDroppable(c *catalog.Collection, k *catalog.Check) bool {
 	var over []uint32
-	if e := decoded(&k.Expr); e != nil {
+	if e := decodeStoredExpr(&k.Expr); e != nil {
 		expr.Columns(e, func(x *expr.Column) { over = append(over, uint32(x.Index)) })
 	}
 	return j.exprDroppable(&k.Expr) || j.columnDroppable(c, over...)

@@ -16,7 +16,7 @@ func (j *Authorizer) withCollection(id catalog.ID, f func(*catalog.Collection) e
 	return errGone
 }
 
-func (j *Authorizer) each(ids []catalog.ID, f func(*catalog.Collection) error) error {
+func (j *Authorizer) forEachCollection(ids []catalog.ID, f func(*catalog.Collection) error) error {
 	for _, id := range ids {
 		if err := j.withCollection(id, f); err != nil {
 			return err
@@ -30,10 +30,10 @@ func (j *Authorizer) Owns(c *catalog.Collection) error { return j.MustOwn(c.Owne
 
 // RequireAny returns an error unless the client has at least one of the privileges on a collection.
 func (j *Authorizer) RequireAny(some catalog.Privileges, c *catalog.Collection) error {
-	if j.has(some, c.Object(), c.Owner) {
+	if j.hasAnyPrivilege(some, c.Object(), c.Owner) {
 		return nil
 	}
-	return denied("permission denied for %s %s", c.Kind(), c.Name)
+	return permissionError("permission denied for %s %s", c.Kind(), c.Name)
 }
 
 // MayIndex returns an error unless the client may create an index on a collection.
@@ -75,7 +75,7 @@ func (j *Authorizer) mayRefer(k *catalog.ForeignKey) error {
 		lacks := func(column uint32) bool {
 			o := parent.Object()
 			o.Column = column
-			return !j.has(catalog.ReferencesPrivilege, o, parent.Owner)
+			return !j.hasAnyPrivilege(catalog.ReferencesPrivilege, o, parent.Owner)
 		}
 		if columns := k.ParentColumns(parent); len(columns) > 0 && !slices.ContainsFunc(columns, lacks) {
 			return nil
@@ -114,15 +114,15 @@ func (j *Authorizer) alterCollection(c *catalog.Collection, actions []catalog.Ac
 		if others != nil && !j.isCascadedAction(c, &actions[i]) {
 			return others
 		}
-		if err := j.action(c, &actions[i]); err != nil {
+		if err := j.authorizeAction(c, &actions[i]); err != nil {
 			return err
 		}
 	}
 	return nil
 }
 
-// action checks the privileges that an action requires in addition to ownership of the collection.
-func (j *Authorizer) action(c *catalog.Collection, a *catalog.Action) error {
+// authorizeAction checks the privileges that an action requires in addition to ownership of the collection.
+func (j *Authorizer) authorizeAction(c *catalog.Collection, a *catalog.Action) error {
 	switch {
 	case a.SetOwner != "" && a.SetOwner != c.Owner:
 		return j.giveTo(a.SetOwner, c.Schema)
@@ -162,10 +162,10 @@ func (j *Authorizer) mayFill(f *catalog.Fill) error {
 		return err
 	}
 	expr.Walk(e, func(x expr.Expr) bool {
-		if call, ok := x.(*expr.Call); ok && called(call) == "nextval" {
+		if call, ok := x.(*expr.Call); ok && calledFunctionName(call) == "nextval" {
 			switch named, ok := call.Args[0].(*expr.Const); {
 			case !ok:
-				err = denied("must be superuser to fill a column from a sequence that is not named by a constant")
+				err = permissionError("must be superuser to fill a column from a sequence that is not named by a constant")
 			case !named.Value.IsNull():
 				err = cmp.Or(err, j.mayUseSequence(catalog.ID(named.Value.Int())))
 			}
@@ -181,8 +181,8 @@ func (j *Authorizer) mayUseSequence(id catalog.ID) error {
 	})
 }
 
-// called returns the name of the function that c calls.
-func called(c *expr.Call) string {
+// calledFunctionName returns the name of the function that c calls.
+func calledFunctionName(c *expr.Call) string {
 	if f := expr.Lookup(c.Func); f != nil {
 		return f.Name
 	}

@@ -7,21 +7,21 @@ import (
 )
 
 func (j *Authorizer) onDatabase(p catalog.Privileges) bool {
-	return j.has(p, catalog.Database, j.snap.DatabaseOwner())
+	return j.hasAnyPrivilege(p, catalog.Database, j.snap.DatabaseOwner())
 }
 
 // MayCreateIn returns an error unless the client may create objects in a schema.
 func (j *Authorizer) MayCreateIn(schema string) error {
 	switch s := j.snap.SchemaNamed(schema); {
-	case j.superuser():
+	case j.isSuperuser():
 	case catalog.IsTemp(schema) && schema == j.by.Temp:
 		if !j.onDatabase(catalog.TemporaryPrivilege) {
-			return denied("permission denied to create temporary tables in database \"%s\"", j.by.Database)
+			return permissionError("permission denied to create temporary tables in database \"%s\"", j.by.Database)
 		}
 	case s == nil:
 		return dberr.New(dberr.InvalidSchemaName, "schema \"%s\" does not exist", schema)
-	case !j.has(catalog.CreatePrivilege, s.Object(), s.Owner):
-		return denied("permission denied for schema %s", schema)
+	case !j.hasAnyPrivilege(catalog.CreatePrivilege, s.Object(), s.Owner):
+		return permissionError("permission denied for schema %s", schema)
 	}
 	return nil
 }
@@ -36,7 +36,7 @@ func (j *Authorizer) MayCreateSchema(owner string) error {
 }
 
 func (j *Authorizer) errDatabase() error {
-	return denied("permission denied for database %s", j.by.Database)
+	return permissionError("permission denied for database %s", j.by.Database)
 }
 
 func (j *Authorizer) createSchema(s *catalog.Schema) error {
@@ -99,7 +99,7 @@ func (j *Authorizer) putExtension(e *catalog.Extension) error {
 		}
 		return j.MustOwn(old.Owner, "extension", e.Name)
 	}
-	refused := denied("permission denied to create extension \"%s\"", e.Name)
+	refused := permissionError("permission denied to create extension \"%s\"", e.Name)
 	switch known := extension.Named(e.Name); {
 	case known == nil || !known.Trusted:
 		return refused.WithHint("Must be superuser to create this extension.")
@@ -121,5 +121,5 @@ func (j *Authorizer) putSetting(name string) error {
 	if name == catalog.DatabaseComment {
 		return j.MustOwn(j.snap.DatabaseOwner(), "database", j.by.Database)
 	}
-	return denied("permission denied to set parameter \"%s\"", name)
+	return permissionError("permission denied to set parameter \"%s\"", name)
 }

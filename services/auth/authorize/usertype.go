@@ -12,8 +12,8 @@ import (
 func (j *Authorizer) mayUse(columns ...catalog.Column) error {
 	for i := range columns {
 		id, _ := catalog.ElemOID(columns[i].TypeOID())
-		if t := catalog.Types.Get(j.snap, id.Key()); t != nil && !j.has(catalog.UsagePrivilege, t.Object(), t.Owner) {
-			return denied("permission denied for type %s", expr.QuoteIdent(t.Name))
+		if t := catalog.Types.Get(j.snap, id.Key()); t != nil && !j.hasAnyPrivilege(catalog.UsagePrivilege, t.Object(), t.Owner) {
+			return permissionError("permission denied for type %s", expr.QuoteIdent(t.Name))
 		}
 	}
 	return nil
