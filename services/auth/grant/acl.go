@@ -20,12 +20,12 @@ type list struct {
 	roles  *security.Hierarchy
 }
 
-func (e *edit) list(grants []catalog.Grant, owner catalog.ID) *list {
+func (e *edit) newGrantList(grants []catalog.Grant, owner catalog.ID) *list {
 	return &list{grants: slices.Clone(grants), owner: owner, roles: e.hierarchy()}
 }
 
-// change grants privileges to each of grantees, or revokes them.
-func (l *list) change(x *catalog.Granting, grantees []catalog.ID, grantor catalog.ID, privileges catalog.Privileges) error {
+// grantOrRevoke grants privileges to each of grantees, or revokes them.
+func (l *list) grantOrRevoke(x *catalog.Granting, grantees []catalog.ID, grantor catalog.ID, privileges catalog.Privileges) error {
 	for _, grantee := range grantees {
 		g := catalog.Grant{Grantee: grantee, Grantor: grantor, Privileges: privileges, Grantable: privileges}
 		var err error
@@ -39,9 +39,9 @@ func (l *list) change(x *catalog.Granting, grantees []catalog.ID, grantor catalo
 			g.Grantable = 0
 			l.add(g)
 		case grantee == catalog.Everybody:
-			err = invalid("grant options can only be granted to roles")
-		case l.circular(g):
-			err = invalid("grant options cannot be granted back to your own grantor")
+			err = invalidGrantError("grant options can only be granted to roles")
+		case l.isCircular(g):
+			err = invalidGrantError("grant options cannot be granted back to your own grantor")
 		default:
 			l.add(g)
 		}
@@ -82,7 +82,7 @@ func (l *list) remove(g catalog.Grant, cascade bool) error {
 		l.grants = slices.Delete(l.grants, i, i+1)
 	}
 	if lost != 0 {
-		lost &^= l.grantable(g.Grantee)
+		lost &^= l.grantablePrivileges(g.Grantee)
 	}
 	for {
 		i := slices.IndexFunc(l.grants, func(o catalog.Grant) bool { return o.Grantor == g.Grantee && o.Privileges&lost != 0 })
@@ -98,8 +98,8 @@ func (l *list) remove(g catalog.Grant, cascade bool) error {
 	}
 }
 
-// grantable returns the privileges for which a role has the grant option.
-func (l *list) grantable(id catalog.ID) catalog.Privileges {
+// grantablePrivileges returns the privileges for which a role has the grant option.
+func (l *list) grantablePrivileges(id catalog.ID) catalog.Privileges {
 	role := l.roles.Role(id)
 	if role.Inherits(l.owner) {
 		return ^catalog.Privileges(0)
@@ -108,21 +108,21 @@ func (l *list) grantable(id catalog.ID) catalog.Privileges {
 	return grantable
 }
 
-// circular reports whether g's grantor holds the grant options only through g's grantee.
-func (l *list) circular(g catalog.Grant) bool {
+// isCircular reports whether g's grantor holds the grant options only through g's grantee.
+func (l *list) isCircular(g catalog.Grant) bool {
 	without := &list{slices.Clone(l.grants), l.owner, l.roles}
 	for _, o := range l.grants {
 		if o.Grantee == g.Grantee && o.Grantable != 0 {
 			_ = without.remove(o, true) // A cascading revoke cannot fail.
 		}
 	}
-	return g.Grantable&^without.grantable(g.Grantor) != 0
+	return g.Grantable&^without.grantablePrivileges(g.Grantor) != 0
 }
 
-// grantor returns the role on whose behalf a GRANT or REVOKE runs, and the privileges that it can
+// chooseGrantor returns the role on whose behalf a GRANT or REVOKE runs, and the privileges that it can
 // grant. Among the roles whose privileges the current role has, it picks the one with the most of
 // the wanted grant options.
-func (l *list) grantor(role *security.Role, kind catalog.ObjectKind, wanted catalog.Privileges) (best catalog.ID, can catalog.Privileges) {
+func (l *list) chooseGrantor(role *security.Role, kind catalog.ObjectKind, wanted catalog.Privileges) (best catalog.ID, can catalog.Privileges) {
 	if role.ID == l.owner || role.OwnsAll(kind) {
 		return l.owner, wanted
 	}
@@ -159,12 +159,12 @@ func withOwner(grants []catalog.Grant, from, to catalog.ID) []catalog.Grant {
 	return l.grants
 }
 
-func sorted(grants []catalog.Grant) []catalog.Grant {
+func sortedGrants(grants []catalog.Grant) []catalog.Grant {
 	return slices.SortedFunc(slices.Values(grants), func(a, b catalog.Grant) int {
 		return cmp.Or(cmp.Compare(a.Grantee, b.Grantee), cmp.Compare(a.Grantor, b.Grantor))
 	})
 }
 
-func mentions(grants []catalog.Grant, role catalog.ID) bool {
+func mentionsRole(grants []catalog.Grant, role catalog.ID) bool {
 	return slices.ContainsFunc(grants, func(g catalog.Grant) bool { return g.Grantee == role || g.Grantor == role })
 }

@@ -11,7 +11,7 @@ import (
 // objects get their default privileges, a new owner replaces the old one in ACLs, and ACLs are
 // dropped with their objects and columns. It omits ACLs that records already sets.
 func ImpliedChanges(before, after *catalog.Snapshot, records []catalog.Record) (more []catalog.Record) {
-	was, now := touched(before, records), touched(after, records)
+	was, now := touchedObjects(before, records), touchedObjects(after, records)
 	for o, t := range now {
 		if was[o] != nil {
 			continue
@@ -47,8 +47,8 @@ func updateACLs(before, after *catalog.Snapshot, was, now *Securable) (more []ca
 	return more
 }
 
-// touched returns the objects that catalog s has under the keys of the records.
-func touched(s *catalog.Snapshot, records []catalog.Record) map[catalog.Object]*Securable {
+// touchedObjects returns the objects that catalog s has under the keys of the records.
+func touchedObjects(s *catalog.Snapshot, records []catalog.Record) map[catalog.Object]*Securable {
 	all := map[catalog.Object]*Securable{}
 	for i := range records {
 		if t := thingAt(s, &records[i]); t != nil {

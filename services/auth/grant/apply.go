@@ -30,10 +30,10 @@ func Apply(over *catalog.Snapshot, c *catalog.PrivilegeChange, newID func() cata
 	e := &edit{snap: over, session: c.Session, database: c.Database}
 	u := over.User(c.As)
 	if u == nil {
-		return nil, denied("permission denied: role \"%s\" does not exist", c.As)
+		return nil, permissionError("permission denied: role \"%s\" does not exist", c.As)
 	}
 	e.me = e.hierarchy().Role(u.ID)
-	if err := e.run(c, newID); err != nil {
+	if err := e.applyChange(c, newID); err != nil {
 		return nil, err
 	}
 	if err := keepsSuperuser(over, e.snap); err != nil {
@@ -43,7 +43,7 @@ func Apply(over *catalog.Snapshot, c *catalog.PrivilegeChange, newID func() cata
 	return &Outcome{Records: records, Notices: e.notices}, nil
 }
 
-func (e *edit) run(c *catalog.PrivilegeChange, newID func() catalog.ID) error {
+func (e *edit) applyChange(c *catalog.PrivilegeChange, newID func() catalog.ID) error {
 	switch {
 	case c.CreateRole != nil:
 		return e.createRole(c.CreateRole, newID)
@@ -58,13 +58,13 @@ func (e *edit) run(c *catalog.PrivilegeChange, newID func() catalog.ID) error {
 	case c.GrantRoles != nil:
 		return e.grantRoles(c.GrantRoles)
 	case c.Grant != nil:
-		return e.grant(c.Grant)
+		return e.grantPrivileges(c.Grant)
 	case c.Defaults != nil:
 		return e.alterDefaults(c.Defaults)
 	case c.Reassign != nil:
-		return e.reassign(c.Reassign)
+		return e.reassignOwned(c.Reassign)
 	case c.Disown != nil:
-		return e.disown(c.Disown)
+		return e.revokeAllFromRoles(c.Disown)
 	case c.DatabaseOwner != "":
 		return e.giveDatabase(c.DatabaseOwner)
 	}
@@ -95,7 +95,7 @@ type edit struct {
 	roles    *security.Hierarchy // cached from snap; nil until needed
 }
 
-func (e *edit) put(records ...catalog.Record) {
+func (e *edit) putRecords(records ...catalog.Record) {
 	b := catalog.Edit(e.snap)
 	for _, r := range records {
 		if b.Put(r); r.Kind == catalog.Users.Name() || r.Kind == catalog.Memberships.Name() {
@@ -118,16 +118,16 @@ func (e *edit) addNotice(code dberr.Code, format string, args ...any) {
 	}
 }
 
-func (e *edit) user(name string) (*catalog.User, error) {
+func (e *edit) lookupUser(name string) (*catalog.User, error) {
 	if u := e.snap.User(name); u != nil {
 		return u, nil
 	}
 	return nil, dberr.New(dberr.UndefinedObject, "role \"%s\" does not exist", name)
 }
 
-func (e *edit) users(names []string) (all []*catalog.User, _ error) {
+func (e *edit) lookupUsers(names []string) (all []*catalog.User, _ error) {
 	for _, name := range names {
-		u, err := e.user(name)
+		u, err := e.lookupUser(name)
 		if err != nil {
 			return nil, err
 		}
@@ -136,10 +136,10 @@ func (e *edit) users(names []string) (all []*catalog.User, _ error) {
 	return all, nil
 }
 
-func denied(format string, args ...any) error {
+func permissionError(format string, args ...any) error {
 	return dberr.New(dberr.InsufficientPrivilege, format, args...)
 }
 
-func invalid(format string, args ...any) error {
+func invalidGrantError(format string, args ...any) error {
 	return dberr.New(dberr.InvalidGrantOperation, format, args...)
 }

@@ -8,7 +8,7 @@ import (
 )
 
 func (e *edit) alterDefaults(x *catalog.AlterDefaults) error {
-	grantees, err := e.grantees(x.Grantees)
+	grantees, err := e.lookupGrantees(x.Grantees)
 	if err != nil {
 		return err
 	}
@@ -17,12 +17,12 @@ func (e *edit) alterDefaults(x *catalog.AlterDefaults) error {
 		privileges &= x.Privileges
 	}
 	for _, name := range x.Roles {
-		role, err := e.user(name)
+		role, err := e.lookupUser(name)
 		if err != nil {
 			return err
 		}
 		if !e.me.MemberOf(role.ID) {
-			return denied("must be member of role \"%s\"", name)
+			return permissionError("must be member of role \"%s\"", name)
 		}
 		schemas, err := e.schemasOf(x)
 		if err != nil {
@@ -46,7 +46,7 @@ func (e *edit) schemasOf(x *catalog.AlterDefaults) (ids []catalog.ID, _ error) {
 		case s == nil:
 			return nil, dberr.New(dberr.InvalidSchemaName, "schema \"%s\" does not exist", name)
 		case x.Kind == catalog.SchemaObject:
-			return nil, invalid("cannot use IN SCHEMA clause when using GRANT/REVOKE ON SCHEMAS")
+			return nil, invalidGrantError("cannot use IN SCHEMA clause when using GRANT/REVOKE ON SCHEMAS")
 		default:
 			ids = append(ids, s.ID)
 		}
@@ -60,20 +60,20 @@ func (e *edit) schemasOf(x *catalog.AlterDefaults) (ids []catalog.ID, _ error) {
 // changeDefaults changes the default privileges that have d's key. A result that equals the
 // built-in defaults is not stored.
 func (e *edit) changeDefaults(d catalog.DefaultACL, x *catalog.Granting, grantees []catalog.ID, privileges catalog.Privileges) error {
-	l := e.list(defaults(e.snap, d), d.Role)
-	if err := l.change(x, grantees, d.Role, privileges); err != nil {
+	l := e.newGrantList(defaultGrants(e.snap, d), d.Role)
+	if err := l.grantOrRevoke(x, grantees, d.Role, privileges); err != nil {
 		return err
 	}
-	if d.Grants = sorted(l.grants); slices.Equal(d.Grants, sorted(builtIn(d))) {
-		e.put(catalog.DefaultACLs.Drop(d.Key()))
+	if d.Grants = sortedGrants(l.grants); slices.Equal(d.Grants, sortedGrants(builtIn(d))) {
+		e.putRecords(catalog.DefaultACLs.Drop(d.Key()))
 	} else {
-		e.put(catalog.DefaultACLs.Put(&d))
+		e.putRecords(catalog.DefaultACLs.Put(&d))
 	}
 	return nil
 }
 
-// defaults returns the default grants for d's key.
-func defaults(s *catalog.Snapshot, d catalog.DefaultACL) []catalog.Grant {
+// defaultGrants returns the default grants for d's key.
+func defaultGrants(s *catalog.Snapshot, d catalog.DefaultACL) []catalog.Grant {
 	if set := catalog.DefaultACLs.Get(s, d.Key()); set != nil {
 		return set.Grants
 	}
@@ -95,13 +95,13 @@ func firstACL(s *catalog.Snapshot, t *Securable) *catalog.ACL {
 		return nil
 	}
 	d := catalog.DefaultACL{Role: owner.ID, Kind: t.Kind}
-	l := list{grants: slices.Clone(defaults(s, d))}
+	l := list{grants: slices.Clone(defaultGrants(s, d))}
 	if in := s.SchemaNamed(t.Schema); in != nil {
-		for _, g := range defaults(s, catalog.DefaultACL{Role: owner.ID, Schema: in.ID, Kind: t.Kind}) {
+		for _, g := range defaultGrants(s, catalog.DefaultACL{Role: owner.ID, Schema: in.ID, Kind: t.Kind}) {
 			l.add(g)
 		}
 	}
-	if grants := sorted(l.grants); !slices.Equal(grants, sorted(builtIn(d))) {
+	if grants := sortedGrants(l.grants); !slices.Equal(grants, sortedGrants(builtIn(d))) {
 		return &catalog.ACL{Object: t.Object, Grants: grants}
 	}
 	return nil

@@ -11,25 +11,25 @@ import (
 func (e *edit) grantRoles(x *catalog.GrantRoles) (err error) {
 	grantor := &e.me.User
 	if x.Grantor != "" && !x.Revoke {
-		if grantor, err = e.user(x.Grantor); err != nil {
+		if grantor, err = e.lookupUser(x.Grantor); err != nil {
 			return err
 		}
 	}
-	members, err := e.users(x.Members)
+	members, err := e.lookupUsers(x.Members)
 	if err != nil || len(members) == 0 {
 		return err
 	}
 	for _, name := range x.Roles {
-		role, err := e.user(name)
+		role, err := e.lookupUser(name)
 		switch {
 		case err != nil:
 			return err
 		case role.Superuser && !e.me.Superuser:
-			return denied("must be superuser to alter superusers")
-		case !e.managesRoles() && !e.administers(grantor, role):
-			return denied("must have admin option on role \"%s\"", role.Name)
+			return permissionError("must be superuser to alter superusers")
+		case !e.managesRoles() && !e.hasAdminOption(grantor, role):
+			return permissionError("must have admin option on role \"%s\"", role.Name)
 		case grantor.ID != e.me.ID && !e.me.Superuser:
-			return denied("must be superuser to set grantor")
+			return permissionError("must be superuser to set grantor")
 		}
 		joined := e.hierarchy().Role(role.ID) // Adding members does not change the role's own memberships.
 		for _, member := range members {
@@ -43,9 +43,9 @@ func (e *edit) grantRoles(x *catalog.GrantRoles) (err error) {
 	return nil
 }
 
-// administers reports whether the role who has the admin option on a role, directly or through a
+// hasAdminOption reports whether the role who has the admin option on a role, directly or through a
 // membership.
-func (e *edit) administers(who, role *catalog.User) bool {
+func (e *edit) hasAdminOption(who, role *catalog.User) bool {
 	holder := e.hierarchy().Role(who.ID)
 	return slices.ContainsFunc(catalog.Memberships.All(e.snap), func(m *catalog.Membership) bool {
 		return m.Role == role.ID && m.Admin && holder.Reaches(m.Member)
@@ -56,15 +56,15 @@ func (e *edit) addMember(role *security.Role, member *catalog.User, grantor cata
 	m := &catalog.Membership{Member: member.ID, Role: role.ID, Grantor: grantor, Admin: admin}
 	switch old := catalog.Memberships.Get(e.snap, m.Key()); {
 	case role.ID == catalog.DatabaseOwner:
-		return invalid("role \"%s\" cannot have explicit members", role.Name)
+		return invalidGrantError("role \"%s\" cannot have explicit members", role.Name)
 	case member.ID == catalog.DatabaseOwner:
-		return invalid("role \"%s\" cannot be a member of any role", member.Name)
+		return invalidGrantError("role \"%s\" cannot be a member of any role", member.Name)
 	case role.Reaches(member.ID):
-		return invalid("role \"%s\" is a member of role \"%s\"", role.Name, member.Name)
+		return invalidGrantError("role \"%s\" is a member of role \"%s\"", role.Name, member.Name)
 	case old != nil && (old.Admin || !admin):
 		e.addNotice(dberr.SuccessfulCompletion, "role \"%s\" is already a member of role \"%s\"", member.Name, role.Name)
 	default:
-		e.put(catalog.Memberships.Put(m))
+		e.putRecords(catalog.Memberships.Put(m))
 	}
 	return nil
 }
@@ -77,9 +77,9 @@ func (e *edit) removeMember(role, member *catalog.User, onlyOption bool) {
 	case onlyOption:
 		m := *old
 		m.Admin = false
-		e.put(catalog.Memberships.Put(&m))
+		e.putRecords(catalog.Memberships.Put(&m))
 	default:
-		e.put(catalog.Memberships.Drop(key))
+		e.putRecords(catalog.Memberships.Drop(key))
 	}
 }
 

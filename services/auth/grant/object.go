@@ -38,7 +38,7 @@ func Securables(s *catalog.Snapshot) []*Securable {
 		}
 	}
 	for _, a := range catalog.ACLs.All(s) {
-		if f := function(a.Object); f != nil {
+		if f := builtinFunction(a.Object); f != nil {
 			all = append(all, f)
 		}
 	}
@@ -46,14 +46,14 @@ func Securables(s *catalog.Snapshot) []*Securable {
 	return all
 }
 
-func (e *edit) things() []*Securable {
+func (e *edit) allSecurables() []*Securable {
 	all := Securables(e.snap)
 	all[slices.IndexFunc(all, func(t *Securable) bool { return t.Object == catalog.Database })].Name = e.database
 	return all
 }
 
-// function returns the built-in function that o identifies, or nil if there is none.
-func function(o catalog.Object) *Securable {
+// builtinFunction returns the built-in function that o identifies, or nil if there is none.
+func builtinFunction(o catalog.Object) *Securable {
 	if o.Kind != catalog.FunctionObject {
 		return nil
 	}
@@ -69,17 +69,17 @@ func function(o catalog.Object) *Securable {
 func (t *Securable) Parts() []catalog.Object {
 	parts := []catalog.Object{t.Object}
 	for i := 0; t.Collection != nil && i < len(t.Collection.Columns); i++ {
-		parts = append(parts, t.column(t.Collection.Columns[i].ID))
+		parts = append(parts, t.columnObject(t.Collection.Columns[i].ID))
 	}
 	return parts
 }
 
-func (t *Securable) column(id uint32) catalog.Object {
+func (t *Securable) columnObject(id uint32) catalog.Object {
 	return catalog.Object{Kind: t.Kind, ID: t.ID, Column: id}
 }
 
-// describe formats one of Parts for the detail of an error.
-func (t *Securable) describe(part catalog.Object) string {
+// describePart formats one of Parts for the detail of an error.
+func (t *Securable) describePart(part catalog.Object) string {
 	kind, name := string(t.Kind), expr.QuoteIdent(t.Name)
 	if t.Collection != nil {
 		kind = t.Collection.Kind()

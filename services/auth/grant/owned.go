@@ -10,9 +10,9 @@ import (
 	"nodedb.internal/services/sql/expr"
 )
 
-// required reports whether the system needs a role. The first superuser is needed because it owns
+// isRequiredRole reports whether the system needs a role. The first superuser is needed because it owns
 // the built-in objects.
-func required(u *catalog.User) bool { return u.ID == catalog.FirstUser || u.Predefined() }
+func isRequiredRole(u *catalog.User) bool { return u.ID == catalog.FirstUser || u.Predefined() }
 
 // maxDependents is the maximum number of dependent objects that an error lists.
 const maxDependents = 100
@@ -20,10 +20,10 @@ const maxDependents = 100
 // dropRole removes a role and the records that are dropped with it. It fails if other objects
 // depend on the role.
 func (e *edit) dropRole(u *catalog.User) error {
-	if required(u) {
+	if isRequiredRole(u) {
 		return dberr.New(dberr.DependentObjectsStillExist, "cannot drop role %s because it is required by the database system", u.Name)
 	}
-	if all := e.dependents(u); len(all) > 0 {
+	if all := e.describeDependents(u); len(all) > 0 {
 		if more := len(all) - maxDependents; more > 0 {
 			all = append(all[:maxDependents], fmt.Sprintf("and %d other objects", more))
 		}
@@ -31,30 +31,30 @@ func (e *edit) dropRole(u *catalog.User) error {
 			WithDetail("%s", strings.Join(all, "\n"))
 	}
 	drop := []catalog.Record{catalog.Users.Drop(u.Name)}
-	e.put(append(drop, e.snap.AutoDrops(drop)...)...)
+	e.putRecords(append(drop, e.snap.AutoDrops(drop)...)...)
 	for _, m := range catalog.Memberships.All(e.snap) {
 		if n := *m; m.Grantor == u.ID {
 			n.Grantor = catalog.FirstUser
-			e.put(catalog.Memberships.Put(&n))
+			e.putRecords(catalog.Memberships.Put(&n))
 		}
 	}
 	return nil
 }
 
-// dependents returns one line for each object that prevents a role from being dropped.
-func (e *edit) dependents(u *catalog.User) (all []string) {
+// describeDependents returns one line for each object that prevents a role from being dropped.
+func (e *edit) describeDependents(u *catalog.User) (all []string) {
 	schemas := map[catalog.ID]string{}
-	for _, t := range e.things() {
+	for _, t := range e.allSecurables() {
 		if t.Kind == catalog.SchemaObject {
 			schemas[t.ID] = " in schema " + expr.QuoteIdent(t.Name)
 		}
 		if t.Owner == u.Name {
-			all = append(all, "owner of "+t.describe(t.Object))
+			all = append(all, "owner of "+t.describePart(t.Object))
 			continue
 		}
 		for _, part := range t.Parts() {
-			if acl := catalog.ACLs.Get(e.snap, part.Key()); acl != nil && mentions(acl.Grants, u.ID) {
-				all = append(all, "privileges for "+t.describe(part))
+			if acl := catalog.ACLs.Get(e.snap, part.Key()); acl != nil && mentionsRole(acl.Grants, u.ID) {
+				all = append(all, "privileges for "+t.describePart(part))
 			}
 		}
 	}
@@ -74,33 +74,33 @@ func (e *edit) dependents(u *catalog.User) (all []string) {
 		if d.Kind == catalog.TableObject {
 			kind = "relation"
 		}
-		if role := e.hierarchy().Role(d.Role); role != nil && (d.Role == u.ID || mentions(d.Grants, u.ID)) {
+		if role := e.hierarchy().Role(d.Role); role != nil && (d.Role == u.ID || mentionsRole(d.Grants, u.ID)) {
 			all = append(all, fmt.Sprintf("%s default privileges on new %ss belonging to role %s%s", how, kind, role.Name, schemas[d.Schema]))
 		}
 	}
 	return all
 }
 
-// owners returns the roles named in REASSIGN OWNED or DROP OWNED. The current user must have their
+// lookupOwners returns the roles named in REASSIGN OWNED or DROP OWNED. The current user must have their
 // privileges.
-func (e *edit) owners(names []string, verb string) ([]*catalog.User, error) {
-	all, err := e.users(names)
+func (e *edit) lookupOwners(names []string, verb string) ([]*catalog.User, error) {
+	all, err := e.lookupUsers(names)
 	if slices.ContainsFunc(all, func(u *catalog.User) bool { return !e.me.Inherits(u.ID) }) {
-		return nil, denied("permission denied to %s objects", verb)
+		return nil, permissionError("permission denied to %s objects", verb)
 	}
 	return all, err
 }
 
-func (e *edit) reassign(x *catalog.ReassignOwned) error {
-	from, err := e.owners(x.From, "reassign")
+func (e *edit) reassignOwned(x *catalog.ReassignOwned) error {
+	from, err := e.lookupOwners(x.From, "reassign")
 	if err != nil {
 		return err
 	}
-	if _, err := e.owners([]string{x.To}, "reassign"); err != nil {
+	if _, err := e.lookupOwners([]string{x.To}, "reassign"); err != nil {
 		return err
 	}
 	for _, u := range from {
-		if required(u) {
+		if isRequiredRole(u) {
 			return dberr.New(dberr.DependentObjectsStillExist,
 				"cannot reassign ownership of objects owned by role %s because they are required by the database system", u.Name)
 		}
@@ -127,7 +127,7 @@ func (e *edit) mayReassign(from *catalog.User) error {
 	has, _ := e.me.Granted(e.snap.Grants(catalog.Database, owner))
 	if (has|e.me.OnAll(catalog.DatabaseObject))&catalog.CreatePrivilege == 0 &&
 		slices.ContainsFunc(e.snap.Schemas(), func(s *catalog.Schema) bool { return s.Owner == from.Name }) {
-		return denied("permission denied for database %s", e.database)
+		return permissionError("permission denied for database %s", e.database)
 	}
 	return nil
 }
@@ -143,42 +143,42 @@ func (e *edit) replaceOwner(from, to string) {
 	if e.snap.DatabaseOwner() == from {
 		records = append(records, catalog.Settings.Put(&catalog.Setting{Name: catalog.DatabaseOwnerSetting, Value: to}))
 	}
-	e.put(records...)
+	e.putRecords(records...)
 }
 
-var errNoCreateDB = denied("permission denied to change owner of database")
+var errNoCreateDB = permissionError("permission denied to change owner of database")
 
 func (e *edit) giveDatabase(to string) error {
-	u, err := e.user(to)
+	u, err := e.lookupUser(to)
 	switch old := e.snap.OwnerID(e.snap.DatabaseOwner()); {
 	case err != nil || u.ID == old:
 		return err
 	case !e.me.Inherits(old):
-		return denied("must be owner of database %s", e.database)
+		return permissionError("must be owner of database %s", e.database)
 	case !e.me.MemberOf(u.ID):
-		return denied("must be member of role \"%s\"", to)
+		return permissionError("must be member of role \"%s\"", to)
 	case !e.me.CreateDB && !e.me.Superuser:
 		return errNoCreateDB
 	}
-	e.put(catalog.Settings.Put(&catalog.Setting{Name: catalog.DatabaseOwnerSetting, Value: to}))
+	e.putRecords(catalog.Settings.Put(&catalog.Setting{Name: catalog.DatabaseOwnerSetting, Value: to}))
 	return nil
 }
 
-// disown revokes the roles' privileges on other owners' objects, as far as the current user can. It
+// revokeAllFromRoles revokes the roles' privileges on other owners' objects, as far as the current user can. It
 // also removes the default privileges that mention the roles.
-func (e *edit) disown(names []string) error {
-	users, err := e.owners(names, "drop")
+func (e *edit) revokeAllFromRoles(names []string) error {
+	users, err := e.lookupOwners(names, "drop")
 	if err != nil {
 		return err
 	}
 	revoke := &catalog.GrantPrivileges{Granting: catalog.Granting{Revoke: true, All: true, Cascade: true}}
 	for _, u := range users {
-		if required(u) {
+		if isRequiredRole(u) {
 			return dberr.New(dberr.DependentObjectsStillExist,
 				"cannot drop objects owned by role %s because they are required by the database system", u.Name)
 		}
-		for _, t := range e.things() {
-			named := func(part catalog.Object) bool { return mentions(e.snap.Grants(part, t.Owner), u.ID) }
+		for _, t := range e.allSecurables() {
+			named := func(part catalog.Object) bool { return mentionsRole(e.snap.Grants(part, t.Owner), u.ID) }
 			if slices.Contains(names, t.Owner) || !slices.ContainsFunc(t.Parts(), named) {
 				continue
 			}
@@ -188,8 +188,8 @@ func (e *edit) disown(names []string) error {
 		}
 		for _, d := range catalog.DefaultACLs.All(e.snap) {
 			if d.Role == u.ID {
-				e.put(catalog.DefaultACLs.Drop(d.Key()))
-			} else if all, _ := d.Kind.Privileges(); mentions(d.Grants, u.ID) {
+				e.putRecords(catalog.DefaultACLs.Drop(d.Key()))
+			} else if all, _ := d.Kind.Privileges(); mentionsRole(d.Grants, u.ID) {
 				err = e.changeDefaults(*d, &revoke.Granting, []catalog.ID{u.ID}, all)
 			}
 			if err != nil {

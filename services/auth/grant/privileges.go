@@ -9,13 +9,13 @@ import (
 	"nodedb.internal/services/schema/catalog"
 )
 
-func (e *edit) grantees(names []string) (ids []catalog.ID, _ error) {
+func (e *edit) lookupGrantees(names []string) (ids []catalog.ID, _ error) {
 	for _, name := range names {
 		if name == catalog.EverybodyName {
 			ids = append(ids, catalog.Everybody)
 			continue
 		}
-		u, err := e.user(name)
+		u, err := e.lookupUser(name)
 		if err != nil {
 			return nil, err
 		}
@@ -24,19 +24,19 @@ func (e *edit) grantees(names []string) (ids []catalog.ID, _ error) {
 	return ids, nil
 }
 
-func (e *edit) grant(x *catalog.GrantPrivileges) error {
-	grantees, err := e.grantees(x.Grantees)
+func (e *edit) grantPrivileges(x *catalog.GrantPrivileges) error {
+	grantees, err := e.lookupGrantees(x.Grantees)
 	if err != nil {
 		return err
 	}
 	known := map[catalog.Object]*Securable{}
-	for _, t := range e.things() {
+	for _, t := range e.allSecurables() {
 		known[t.Object] = t
 	}
 	for _, o := range x.Objects {
 		t := known[o]
 		if t == nil {
-			t = function(o)
+			t = builtinFunction(o)
 		}
 		if t == nil {
 			return dberr.New(dberr.SchemaChanged, "%s %d no longer exists", o.Kind, o.ID)
@@ -60,7 +60,7 @@ func (e *edit) grantOn(t *Securable, x *catalog.GrantPrivileges, grantees []cata
 		e.addNotice(dberr.InvalidGrantOperation, "sequence \"%s\" only supports USAGE, SELECT, and UPDATE privileges", t.Name)
 		whole &= all
 	default:
-		return invalid("invalid privilege type %s for %s", alien.Names()[0], t.Kind)
+		return invalidGrantError("invalid privilege type %s for %s", alien.Names()[0], t.Kind)
 	}
 	g := &granting{edit: e, x: &x.Granting, grantees: grantees, of: t, above: e.snap.Grants(t.Object, t.Owner)}
 	if whole != 0 {
@@ -112,13 +112,13 @@ func (g *granting) changeACL(part catalog.Object, wanted catalog.Privileges, all
 		known, seen = catalog.ColumnPrivileges, slices.Concat(g.above, old)
 		what = fmt.Sprintf("column \"%s\" of relation %s", g.of.Collection.Column(part.Column).Name, what)
 	}
-	grantor, can := g.list(seen, owner).grantor(g.me, part.Kind, wanted)
+	grantor, can := g.newGrantList(seen, owner).chooseGrantor(g.me, part.Kind, wanted)
 	switch has, _ := g.me.Granted(seen); {
 	case can != 0 || (has|g.me.OnAll(part.Kind))&known != 0:
 	case part.Column != 0:
-		return denied("permission denied for %s", what)
+		return permissionError("permission denied for %s", what)
 	default:
-		return denied("permission denied for %s %s", part.Kind, g.of.Name)
+		return permissionError("permission denied for %s %s", part.Kind, g.of.Name)
 	}
 	code, done := dberr.PrivilegeNotGranted, "were granted"
 	if g.x.Revoke {
@@ -129,14 +129,14 @@ func (g *granting) changeACL(part catalog.Object, wanted catalog.Privileges, all
 	} else if can != wanted && !all {
 		g.addNotice(code, "not all privileges %s for %s", done, what)
 	}
-	l := g.list(old, owner)
-	if err := l.change(g.x, g.grantees, grantor, can); err != nil {
+	l := g.newGrantList(old, owner)
+	if err := l.grantOrRevoke(g.x, g.grantees, grantor, can); err != nil {
 		return err
 	}
 	if part.Column != 0 && len(l.grants) == 0 {
-		g.put(catalog.ACLs.Drop(part.Key()))
+		g.putRecords(catalog.ACLs.Drop(part.Key()))
 	} else if !slices.Equal(l.grants, old) || catalog.ACLs.Get(g.snap, part.Key()) == nil {
-		g.put(catalog.ACLs.Put(&catalog.ACL{Object: part, Grants: l.grants}))
+		g.putRecords(catalog.ACLs.Put(&catalog.ACL{Object: part, Grants: l.grants}))
 	}
 	return nil
 }

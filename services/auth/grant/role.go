@@ -20,19 +20,19 @@ func (e *edit) createRole(x *catalog.CreateRole, newID func() catalog.ID) error 
 	switch {
 	case e.me.Superuser:
 	case u.Superuser:
-		return denied("must be superuser to create superusers")
+		return permissionError("must be superuser to create superusers")
 	case u.Replication:
-		return denied("must be superuser to create replication users")
+		return permissionError("must be superuser to create replication users")
 	case u.BypassRLS:
-		return denied("must be superuser to create bypassrls users")
+		return permissionError("must be superuser to create bypassrls users")
 	case !e.me.CreateRole:
-		return denied("permission denied to create role")
+		return permissionError("permission denied to create role")
 	}
 	if err := e.freeName(x.Name); err != nil {
 		return err
 	}
 	u.ID = newID()
-	e.put(catalog.Users.Put(u))
+	e.putRecords(catalog.Users.Put(u))
 	for _, g := range []*catalog.GrantRoles{
 		{Roles: x.In, Members: []string{x.Name}},
 		{Roles: []string{x.Name}, Members: x.Admins, Admin: true},
@@ -98,12 +98,12 @@ func (e *edit) freeName(name string) error {
 	return nil
 }
 
-// altered returns a copy of a role for the statement to modify.
-func (e *edit) altered(name string) (*catalog.User, error) {
+// copyRoleForUpdate returns a copy of a role for the statement to modify.
+func (e *edit) copyRoleForUpdate(name string) (*catalog.User, error) {
 	if strings.HasPrefix(name, reservedPrefix) && catalog.Users.Get(e.snap, name) == nil {
 		return nil, errReserved(name).WithDetail("Cannot alter reserved roles.")
 	}
-	u, err := e.user(name)
+	u, err := e.lookupUser(name)
 	if err != nil {
 		return nil, err
 	}
@@ -111,7 +111,7 @@ func (e *edit) altered(name string) (*catalog.User, error) {
 }
 
 func (e *edit) alterRole(x *catalog.AlterRole) error {
-	u, err := e.altered(x.Name)
+	u, err := e.copyRoleForUpdate(x.Name)
 	if err != nil {
 		return err
 	}
@@ -120,18 +120,18 @@ func (e *edit) alterRole(x *catalog.AlterRole) error {
 	switch {
 	case e.me.Superuser:
 	case u.Superuser || o.Superuser != nil:
-		return denied("must be superuser to alter superuser roles or change superuser attribute")
+		return permissionError("must be superuser to alter superuser roles or change superuser attribute")
 	case u.Replication || o.Replication != nil:
-		return denied("must be superuser to alter replication roles or change replication attribute")
+		return permissionError("must be superuser to alter replication roles or change replication attribute")
 	case o.BypassRLS != nil:
-		return denied("must be superuser to change bypassrls attribute")
+		return permissionError("must be superuser to change bypassrls attribute")
 	case !e.me.CreateRole && !ownPassword:
-		return denied("permission denied")
+		return permissionError("permission denied")
 	}
 	if err := setOptions(u, &o); err != nil {
 		return err
 	}
-	e.put(catalog.Users.Put(u))
+	e.putRecords(catalog.Users.Put(u))
 	if len(x.Members) == 0 {
 		return nil
 	}
@@ -139,7 +139,7 @@ func (e *edit) alterRole(x *catalog.AlterRole) error {
 }
 
 func (e *edit) renameRole(x *catalog.RenameRole) error {
-	u, err := e.user(x.Name)
+	u, err := e.lookupUser(x.Name)
 	switch {
 	case err != nil:
 		return err
@@ -154,14 +154,14 @@ func (e *edit) renameRole(x *catalog.RenameRole) error {
 	case err != nil:
 		return err
 	case u.Superuser && !e.me.Superuser:
-		return denied("must be superuser to rename superusers")
+		return permissionError("must be superuser to rename superusers")
 	case !e.managesRoles():
-		return denied("permission denied to rename role")
+		return permissionError("permission denied to rename role")
 	}
 	renamed := *u
 	renamed.Name = x.To
 	e.replaceOwner(u.Name, x.To)
-	e.put(catalog.Users.Drop(u.Name), catalog.Users.Put(&renamed))
+	e.putRecords(catalog.Users.Drop(u.Name), catalog.Users.Put(&renamed))
 	return nil
 }
 
@@ -172,34 +172,34 @@ const (
 )
 
 func (e *edit) commentOnRole(x *catalog.CommentOnRole) error {
-	u, err := e.altered(x.Name)
+	u, err := e.copyRoleForUpdate(x.Name)
 	switch {
 	case err != nil:
 		return err
 	case u.Superuser && !e.me.Superuser:
-		return denied("must be superuser")
+		return permissionError("must be superuser")
 	case !e.managesRoles():
-		return denied("must have CREATEROLE privilege")
+		return permissionError("must have CREATEROLE privilege")
 	case len(x.Text) > maxText:
 		return dberr.New(dberr.ProgramLimitExceeded, "the comment on a role can have at most %d bytes", maxText)
 	}
 	u.Comment = x.Text
-	e.put(catalog.Users.Put(u))
+	e.putRecords(catalog.Users.Put(u))
 	return nil
 }
 
 func (e *edit) setForRole(x *catalog.SetForRole) error {
-	u, err := e.altered(x.Name)
+	u, err := e.copyRoleForUpdate(x.Name)
 	switch {
 	case err != nil:
 		return err
 	case e.me.Superuser:
 	case u.Superuser:
-		return denied("must be superuser to alter superusers")
+		return permissionError("must be superuser to alter superusers")
 	case !e.me.CreateRole && u.ID != e.me.ID:
-		return denied("permission denied")
+		return permissionError("permission denied")
 	case !MaySet(e.me, x.Setting):
-		return denied("permission denied to set parameter \"%s\"", x.Setting)
+		return permissionError("permission denied to set parameter \"%s\"", x.Setting)
 	}
 	u.Settings = slices.Clone(u.Settings)
 	meant := func(s string) bool {
@@ -218,16 +218,16 @@ func (e *edit) setForRole(x *catalog.SetForRole) error {
 	default:
 		u.Settings[i] = x.Setting + "=" + *x.Value
 	}
-	e.put(catalog.Users.Put(u))
+	e.putRecords(catalog.Users.Put(u))
 	return nil
 }
 
 func (e *edit) dropRoles(names []string) error {
 	if !e.managesRoles() {
-		return denied("permission denied to drop role")
+		return permissionError("permission denied to drop role")
 	}
 	for _, name := range names {
-		u, err := e.user(name)
+		u, err := e.lookupUser(name)
 		switch {
 		case err != nil:
 			return err
@@ -236,7 +236,7 @@ func (e *edit) dropRoles(names []string) error {
 		case u.Name == e.session:
 			return dberr.New(dberr.ObjectInUse, "session user cannot be dropped")
 		case u.Superuser && !e.me.Superuser:
-			return denied("must be superuser to drop superusers")
+			return permissionError("must be superuser to drop superusers")
 		}
 		if err := e.dropRole(u); err != nil {
 			return err
