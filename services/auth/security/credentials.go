@@ -64,9 +64,9 @@ func (r *Snapshot) Account(name string) Account {
 }
 
 // Expired reports whether the password or key has expired.
-func (a *Account) Expired(now time.Time) bool { return expired(a.Until, now) }
+func (a *Account) Expired(now time.Time) bool { return isExpired(a.Until, now) }
 
-func expired(until *int64, now time.Time) bool {
+func isExpired(until *int64, now time.Time) bool {
 	if until == nil {
 		return false
 	}

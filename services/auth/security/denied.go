@@ -18,7 +18,7 @@ func loadDenied(store *catalog.Snapshot) map[catalog.Denied]*catalog.Denial {
 // DeniedUser returns an error if the role is on the deny list.
 func (r *Snapshot) DeniedUser(role *Role) error {
 	if role != nil && r.denied[catalog.Denied{Role: role.ID}] != nil {
-		return refusal("role \"%s\" is denied access", role.Name)
+		return authorizationError("role \"%s\" is denied access", role.Name)
 	}
 	return nil
 }
@@ -27,13 +27,13 @@ func (r *Snapshot) DeniedUser(role *Role) error {
 func (r *Snapshot) DeniedAddress(a netip.Addr) error {
 	for bits := a.BitLen(); bits >= 0 && len(r.denied) > 0 && a.IsValid(); bits-- {
 		if network, _ := a.Prefix(bits); r.denied[catalog.Denied{Network: network}] != nil {
-			return refusal("host \"%s\" is denied access", a)
+			return authorizationError("host \"%s\" is denied access", a)
 		}
 	}
 	return nil
 }
 
-func refusal(format string, args ...any) *dberr.Error {
+func authorizationError(format string, args ...any) *dberr.Error {
 	return dberr.New(dberr.InvalidAuthorization, format, args...)
 }
 

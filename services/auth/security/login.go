@@ -46,14 +46,14 @@ func NamesOfMethods(m catalog.Methods) (names []string) {
 // rejection. The result does not reveal whether the user exists, unless a rule names one of the
 // user's groups.
 func (r *Snapshot) Methods(user string, o Origin) (catalog.Methods, error) {
-	methods, err := r.methods(user, o)
+	methods, err := r.allowedMethods(user, o)
 	if o.Rescues(r.roles[user]) {
 		return methods | catalog.ByPassword, nil
 	}
 	return methods, err
 }
 
-func (r *Snapshot) methods(user string, o Origin) (catalog.Methods, error) {
+func (r *Snapshot) allowedMethods(user string, o Origin) (catalog.Methods, error) {
 	if err := r.DeniedAddress(o.Addr); err != nil {
 		return 0, err
 	}
@@ -65,30 +65,30 @@ func (r *Snapshot) methods(user string, o Origin) (catalog.Methods, error) {
 		switch rule := &all.Rules[i]; {
 		case !r.ruleMatches(rule, user, o):
 		case rule.Methods == 0:
-			return 0, o.refusal("pg_hba.conf rejects connection", user)
+			return 0, o.loginError("pg_hba.conf rejects connection", user)
 		default:
 			return rule.Methods, nil
 		}
 	}
-	return 0, o.refusal("no pg_hba.conf entry", user)
+	return 0, o.loginError("no pg_hba.conf entry", user)
 }
 
 // Allows returns an error unless a user may log in from an origin with the given method.
 func (r *Snapshot) Allows(user string, o Origin, by catalog.Methods) error {
 	methods, err := r.Methods(user, o)
 	if err == nil && methods&by == 0 {
-		err = o.refusal("pg_hba.conf rejects connection", user).
+		err = o.loginError("pg_hba.conf rejects connection", user).
 			WithDetail("The user must log in by %s.", strings.Join(NamesOfMethods(methods), " or "))
 	}
 	return err
 }
 
-func (o Origin) refusal(what, user string) *dberr.Error {
+func (o Origin) loginError(what, user string) *dberr.Error {
 	encryption := "no encryption"
 	if o.TLS {
 		encryption = "SSL encryption"
 	}
-	return refusal("%s for host \"%s\", user %.63q, database \"%s\", %s", what, o.Addr, user, o.Database, encryption).
+	return authorizationError("%s for host \"%s\", user %.63q, database \"%s\", %s", what, o.Addr, user, o.Database, encryption).
 		WithHint("A superuser can list the rules with SHOW LOGIN RULES.")
 }
 
@@ -118,7 +118,7 @@ func (r *Snapshot) Admit(l *Login, now time.Time) error {
 	}
 	switch {
 	case role.NoLogin:
-		return refusal("role \"%s\" is not permitted to log in", role.Name)
+		return authorizationError("role \"%s\" is not permitted to log in", role.Name)
 	case r.Privileges(role, catalog.Database, "")&catalog.ConnectPrivilege == 0:
 		return dberr.New(dberr.InsufficientPrivilege, "permission denied for database \"%s\"", l.Database).
 			WithDetail("User does not have CONNECT privilege.")
@@ -132,17 +132,17 @@ func (r *Snapshot) Admit(l *Login, now time.Time) error {
 func (r *Snapshot) CheckAccess(l *Login, now time.Time) error {
 	role := r.Known(l.Role.Name, l.Role.ID)
 	if role == nil {
-		return refusal("role \"%s\" does not exist", l.Role.Name)
+		return authorizationError("role \"%s\" does not exist", l.Role.Name)
 	}
 	if l.Method == catalog.ByKey {
 		name := l.Name[len(KeyUser):]
 		switch k := r.keys[name]; {
 		case k == nil || k.SCRAM != l.SCRAM:
-			return refusal("API key \"%s\" does not exist", name)
-		case expired(k.Expires, now):
-			return refusal("API key \"%s\" has expired", name)
+			return authorizationError("API key \"%s\" does not exist", name)
+		case isExpired(k.Expires, now):
+			return authorizationError("API key \"%s\" has expired", name)
 		case r.denied[catalog.Denied{APIKey: name}] != nil:
-			return refusal("API key \"%s\" is denied access", name)
+			return authorizationError("API key \"%s\" is denied access", name)
 		}
 	}
 	if err := r.DeniedUser(role); err != nil || l.Rescues(role) {

@@ -19,20 +19,20 @@ func Narrows(before, after *catalog.Snapshot) bool {
 		case catalog.Users.Name():
 			return old != nil
 		case catalog.Collections.Name():
-			return differ(old, r.Value, func(c *catalog.Collection) any {
+			return partDiffers(old, r.Value, func(c *catalog.Collection) any {
 				return []any{c.Owner, c.Schema, c.View, c.Audit, c.RowSecurity, c.ForceRowSecurity, c.Policies}
 			})
 		case catalog.Schemas.Name():
-			return differ(old, r.Value, func(s *catalog.Schema) any { return s.Owner })
+			return partDiffers(old, r.Value, func(s *catalog.Schema) any { return s.Owner })
 		case catalog.Types.Name():
-			return differ(old, r.Value, func(t *catalog.Type) any { return t.Owner })
+			return partDiffers(old, r.Value, func(t *catalog.Type) any { return t.Owner })
 		}
 		return !r.Places()
 	})
 }
 
-// differ reports whether a record exists in both catalogs and its access-related part has changed.
-func differ[V any](old, new any, part func(*V) any) bool {
+// partDiffers reports whether a record exists in both catalogs and its access-related part has changed.
+func partDiffers[V any](old, new any, part func(*V) any) bool {
 	a, was := old.(*V)
 	b, is := new.(*V)
 	return was && is && !reflect.DeepEqual(part(a), part(b))

@@ -20,14 +20,14 @@ func (r *Snapshot) FirstMissing(snap *catalog.Snapshot, role *Role, needs []plan
 		if n.As != "" && role != nil {
 			as = r.Role(n.As)
 		}
-		if !r.meets(snap, as, n) {
+		if !r.meetsRequirement(snap, as, n) {
 			return n
 		}
 	}
 	return nil
 }
 
-func (r *Snapshot) meets(snap *catalog.Snapshot, role *Role, n *plan.RequiredPrivilege) bool {
+func (r *Snapshot) meetsRequirement(snap *catalog.Snapshot, role *Role, n *plan.RequiredPrivilege) bool {
 	switch {
 	case role == nil || role.Superuser:
 		return role != nil
@@ -58,7 +58,7 @@ func (r *Snapshot) meets(snap *catalog.Snapshot, role *Role, n *plan.RequiredPri
 // HasAnyPrivilege reports whether a role owns a relation or has any privilege on it or on one of its
 // columns.
 func (r *Snapshot) HasAnyPrivilege(snap *catalog.Snapshot, role *Role, c *catalog.Collection) bool {
-	return r.Owns(role, c.Owner) || r.meets(snap, role, &plan.RequiredPrivilege{Table: plan.Table{ID: c.ID}, Privileges: ^catalog.Privileges(0), AnyColumn: true})
+	return r.Owns(role, c.Owner) || r.meetsRequirement(snap, role, &plan.RequiredPrivilege{Table: plan.Table{ID: c.ID}, Privileges: ^catalog.Privileges(0), AnyColumn: true})
 }
 
 // OnColumn returns the privileges that were granted to a role on the column itself.

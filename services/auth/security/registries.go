@@ -42,22 +42,22 @@ type Registries struct {
 // NewRegistries returns empty registries, which allow nothing.
 func NewRegistries() *Registries {
 	rs := &Registries{}
-	rs.Roles = register(rs, "roles", loadRoles, func(r *Snapshot) *map[string]*Role { return &r.roles }).
-		of(catalog.Users, catalog.Memberships)
+	rs.Roles = addRegistry(rs, "roles", loadRoles, func(r *Snapshot) *map[string]*Role { return &r.roles }).
+		builtFrom(catalog.Users, catalog.Memberships)
 	rs.Roles.update = addRoles
-	rs.Permissions = register(rs, "permissions", loadPermissions, func(r *Snapshot) *map[catalog.Object]*catalog.ACL { return &r.permissions }).
-		of(catalog.ACLs)
-	rs.Policies = register(rs, "policies", loadPolicies, func(r *Snapshot) *map[catalog.ID]*Policies { return &r.policies }).
-		of(catalog.Collections)
-	rs.Keys = register(rs, "API keys", loadKeys, func(r *Snapshot) *map[string]*Key { return &r.keys }).
-		of(catalog.APIKeys, catalog.Users)
-	rs.Denied = register(rs, "deny list", loadDenied, func(r *Snapshot) *map[catalog.Denied]*catalog.Denial { return &r.denied }).
-		of(catalog.Denials)
-	rs.Credentials = register(rs, "credentials", loadCredentials, func(r *Snapshot) *map[string]*Credential { return &r.credentials }).
-		of(catalog.Users, catalog.LoginRules)
-	rs.Retention = register(rs, "retention policies", loadRetention, func(r *Snapshot) *map[catalog.ID]catalog.RetentionPolicy { return &r.retention }).
-		of(catalog.Collections)
-	rs.now.Store(rs.load(new(Snapshot), new(catalog.Snapshot)))
+	rs.Permissions = addRegistry(rs, "permissions", loadPermissions, func(r *Snapshot) *map[catalog.Object]*catalog.ACL { return &r.permissions }).
+		builtFrom(catalog.ACLs)
+	rs.Policies = addRegistry(rs, "policies", loadPolicies, func(r *Snapshot) *map[catalog.ID]*Policies { return &r.policies }).
+		builtFrom(catalog.Collections)
+	rs.Keys = addRegistry(rs, "API keys", loadKeys, func(r *Snapshot) *map[string]*Key { return &r.keys }).
+		builtFrom(catalog.APIKeys, catalog.Users)
+	rs.Denied = addRegistry(rs, "deny list", loadDenied, func(r *Snapshot) *map[catalog.Denied]*catalog.Denial { return &r.denied }).
+		builtFrom(catalog.Denials)
+	rs.Credentials = addRegistry(rs, "credentials", loadCredentials, func(r *Snapshot) *map[string]*Credential { return &r.credentials }).
+		builtFrom(catalog.Users, catalog.LoginRules)
+	rs.Retention = addRegistry(rs, "retention policies", loadRetention, func(r *Snapshot) *map[catalog.ID]catalog.RetentionPolicy { return &r.retention }).
+		builtFrom(catalog.Collections)
+	rs.now.Store(rs.buildSnapshot(new(Snapshot), new(catalog.Snapshot)))
 	return rs
 }
 
@@ -68,7 +68,7 @@ func (rs *Registries) For(snap *catalog.Snapshot) *Snapshot {
 	if snap.Viewer() != "" {
 		r := rs.drafted.Load()
 		if r == nil || r.from != snap {
-			r = rs.load(rs.now.Load(), snap)
+			r = rs.buildSnapshot(rs.now.Load(), snap)
 			rs.drafted.Store(r)
 		}
 		return r
@@ -79,19 +79,19 @@ func (rs *Registries) For(snap *catalog.Snapshot) *Snapshot {
 	rs.mu.Lock()
 	defer rs.mu.Unlock()
 	if r := rs.now.Load(); r.from.Schema < snap.Schema {
-		rs.now.Store(rs.load(r, snap.Committed()))
+		rs.now.Store(rs.buildSnapshot(r, snap.Committed()))
 	}
 	return rs.now.Load()
 }
 
-// load builds the Snapshot for a catalog snapshot. Unchanged registries are shared with old.
-func (rs *Registries) load(old *Snapshot, store *catalog.Snapshot) *Snapshot {
+// buildSnapshot builds the Snapshot for a catalog snapshot. Unchanged registries are shared with old.
+func (rs *Registries) buildSnapshot(old *Snapshot, store *catalog.Snapshot) *Snapshot {
 	r := *old
 	r.from = store
 	anew := old.from == nil || old.from.DatabaseOwner() != store.DatabaseOwner() // This setting implies a membership.
 	for _, one := range rs.all {
-		if anew || one.concerns(old.from, store) && !one.tryUpdate(&r, old, store) {
-			one.fill(&r, store)
+		if anew || one.isAffected(old.from, store) && !one.tryUpdate(&r, old, store) {
+			one.loadEntries(&r, store)
 		}
 	}
 	return &r
@@ -110,13 +110,13 @@ func (rs *Registries) Repair(newest func() *catalog.Snapshot) (found []Drift) {
 	defer rs.mu.Unlock()
 	have, store := rs.now.Load(), newest().Committed()
 	if have.from.Schema < store.Schema {
-		have = rs.load(have, store)
+		have = rs.buildSnapshot(have, store)
 	} else if have.from.Schema > store.Schema { // A member's own state may be ahead of its process's catalog.
 		store = have.from
 	}
-	want := rs.load(new(Snapshot), store)
+	want := rs.buildSnapshot(new(Snapshot), store)
 	for _, one := range rs.all {
-		found = append(found, one.compare(have, want)...)
+		found = append(found, one.findDrift(have, want)...)
 	}
 	if len(found) == 0 { // Keep the entries, so that data derived from them stays valid.
 		kept := *have
@@ -129,10 +129,10 @@ func (rs *Registries) Repair(newest func() *catalog.Snapshot) (found []Drift) {
 
 // registry is a Registry of any type.
 type registry interface {
-	concerns(from, to *catalog.Snapshot) bool
-	fill(r *Snapshot, store *catalog.Snapshot)
+	isAffected(from, to *catalog.Snapshot) bool
+	loadEntries(r *Snapshot, store *catalog.Snapshot)
 	tryUpdate(r, old *Snapshot, store *catalog.Snapshot) bool
-	compare(have, want *Snapshot) []Drift
+	findDrift(have, want *Snapshot) []Drift
 }
 
 // Registry is one part of a Snapshot, built from the catalog. Its keys must not be secrets, and
@@ -150,24 +150,26 @@ type Registry[K comparable, V any] struct {
 
 type kind interface{ Name() string }
 
-func register[K comparable, V any](rs *Registries, name string, load func(*catalog.Snapshot) map[K]V, entries func(*Snapshot) *map[K]V) *Registry[K, V] {
+func addRegistry[K comparable, V any](rs *Registries, name string, load func(*catalog.Snapshot) map[K]V, entries func(*Snapshot) *map[K]V) *Registry[K, V] {
 	g := &Registry[K, V]{Name: name, in: rs, load: load, entries: entries}
 	rs.all = append(rs.all, g)
 	return g
 }
 
-// of declares the record kinds from which the registry is built. Changes of other kinds do not
+// builtFrom declares the record kinds from which the registry is built. Changes of other kinds do not
 // rebuild it.
-func (g *Registry[K, V]) of(kinds ...kind) *Registry[K, V] {
+func (g *Registry[K, V]) builtFrom(kinds ...kind) *Registry[K, V] {
 	g.kinds = kinds
 	return g
 }
 
-func (g *Registry[K, V]) concerns(from, to *catalog.Snapshot) bool {
+func (g *Registry[K, V]) isAffected(from, to *catalog.Snapshot) bool {
 	return g.kinds == nil || slices.ContainsFunc(g.kinds, func(k kind) bool { return catalog.Changed(from, to, k.Name()) })
 }
 
-func (g *Registry[K, V]) fill(r *Snapshot, store *catalog.Snapshot) { *g.entries(r) = g.load(store) }
+func (g *Registry[K, V]) loadEntries(r *Snapshot, store *catalog.Snapshot) {
+	*g.entries(r) = g.load(store)
+}
 
 func (g *Registry[K, V]) tryUpdate(r, old *Snapshot, store *catalog.Snapshot) bool {
 	if g.update == nil {
@@ -180,7 +182,7 @@ func (g *Registry[K, V]) tryUpdate(r, old *Snapshot, store *catalog.Snapshot) bo
 	return ok
 }
 
-func (g *Registry[K, V]) compare(have, want *Snapshot) (found []Drift) {
+func (g *Registry[K, V]) findDrift(have, want *Snapshot) (found []Drift) {
 	had, wanted := *g.entries(have), *g.entries(want)
 	for key, w := range wanted {
 		if h, ok := had[key]; !ok {
@@ -202,6 +204,6 @@ func (g *Registry[K, V]) ClearAndInstallFrom(store *catalog.Snapshot) {
 	g.in.mu.Lock()
 	defer g.in.mu.Unlock()
 	r := *g.in.now.Load()
-	g.fill(&r, store.Committed())
+	g.loadEntries(&r, store.Committed())
 	g.in.now.Store(&r)
 }

@@ -85,17 +85,17 @@ func (h *Hierarchy) Role(id catalog.ID) *Role {
 		return nil
 	}
 	o := &Role{User: *u}
-	o.inherits = h.reach(u, func(u *catalog.User) bool { return !u.NoInherit })
-	o.memberOf = h.reach(u, func(*catalog.User) bool { return true })
+	o.inherits = h.reachableRoles(u, func(u *catalog.User) bool { return !u.NoInherit })
+	o.memberOf = h.reachableRoles(u, func(*catalog.User) bool { return true })
 	for _, id := range o.inherits {
 		o.mayInherit[id/64%16] |= 1 << (id % 64)
 	}
 	return o
 }
 
-// reach returns the IDs of a role and of the roles that it is a member of. It follows only the
+// reachableRoles returns the IDs of a role and of the roles that it is a member of. It follows only the
 // memberships of roles for which passes is true.
-func (h *Hierarchy) reach(from *catalog.User, passes func(*catalog.User) bool) []catalog.ID {
+func (h *Hierarchy) reachableRoles(from *catalog.User, passes func(*catalog.User) bool) []catalog.ID {
 	ids := []catalog.ID{from.ID}
 	for next := []*catalog.User{from}; len(next) > 0; next = next[1:] {
 		if !passes(next[0]) {

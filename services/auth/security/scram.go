@@ -53,7 +53,7 @@ func ScramKeys(password string, salt []byte, iterations int) (client, server []b
 	if err != nil {
 		return nil, nil, fmt.Errorf("derive a key from the password: %w", err)
 	}
-	return keyed(salted, "Client Key"), keyed(salted, "Server Key"), nil
+	return computeHMAC(salted, "Client Key"), computeHMAC(salted, "Server Key"), nil
 }
 
 // Verifier is the parsed form of the result of ScramVerifier.
@@ -83,7 +83,7 @@ func (v Verifier) Accepts(clientKey []byte) bool {
 	return hmac.Equal(stored[:], v.StoredKey)
 }
 
-func keyed(key []byte, message string) []byte {
+func computeHMAC(key []byte, message string) []byte {
 	m := hmac.New(sha256.New, key)
 	m.Write([]byte(message))
 	return m.Sum(nil)
