@@ -13,9 +13,9 @@ import (
 // that is added to the process's clock.
 const OffsetVariable = "NODEDB_TEST_CLOCK_OFFSET"
 
-var offset, errOffset = parse(os.Getenv(OffsetVariable))
+var offset, errOffset = parseOffset(os.Getenv(OffsetVariable))
 
-func parse(s string) (time.Duration, error) {
+func parseOffset(s string) (time.Duration, error) {
 	if s == "" {
 		return 0, nil
 	}
