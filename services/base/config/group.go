@@ -20,8 +20,8 @@ type Group struct {
 // help. Using a title again adds to its group.
 func (s *Set) StartGroup(title string) { s.group = strings.ToUpper(title[:1]) + title[1:] }
 
-// register adds the setting that was just defined to the current group.
-func (s *Set) register(name string) { SetGroup(s.flags.Lookup(name), s.group) }
+// assignGroup adds the setting that was just defined to the current group.
+func (s *Set) assignGroup(name string) { SetGroup(s.flags.Lookup(name), s.group) }
 
 // SetGroup moves a flag to the group with the given title.
 func SetGroup(f *pflag.Flag, title string) {

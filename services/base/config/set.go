@@ -35,31 +35,31 @@ func (s *Set) Flags() *pflag.FlagSet { return s.flags }
 // String registers a string setting whose default is the current value of *p.
 func (s *Set) String(p *string, name, usage string) {
 	s.flags.StringVar(p, name, *p, usage)
-	s.register(name)
+	s.assignGroup(name)
 }
 
 // Int registers an integer setting.
 func (s *Set) Int(p *int, name, usage string) {
 	s.flags.IntVar(p, name, *p, usage)
-	s.register(name)
+	s.assignGroup(name)
 }
 
 // Bool registers a boolean setting.
 func (s *Set) Bool(p *bool, name, usage string) {
 	s.flags.BoolVar(p, name, *p, usage)
-	s.register(name)
+	s.assignGroup(name)
 }
 
 // Duration registers a duration: 500ms, 1m30s.
 func (s *Set) Duration(p *time.Duration, name, usage string) {
 	s.flags.DurationVar(p, name, *p, usage)
-	s.register(name)
+	s.assignGroup(name)
 }
 
 // Size registers a number of bytes: 65536, 64KiB, 2GB.
 func (s *Set) Size(p *Size, name, usage string) {
 	s.flags.Var(p, name, usage)
-	s.register(name)
+	s.assignGroup(name)
 }
 
 // Alias keeps the former name of a renamed setting working as a flag, a variable and a
@@ -91,7 +91,7 @@ func (s *Set) Load(file string, lookup func(string) (string, bool)) error {
 		}
 		for _, key := range sortedKeys(fromFile) {
 			if s.flags.Lookup(key) == nil {
-				errs = append(errs, fmt.Errorf("%s: unknown setting %q%s", file, key, s.suggest(key)))
+				errs = append(errs, fmt.Errorf("%s: unknown setting %q%s", file, key, s.suggestSetting(key)))
 			}
 		}
 	}
@@ -162,8 +162,8 @@ func EnvName(name string) string {
 	return "NODEDB_" + strings.ToUpper(strings.ReplaceAll(name, "-", "_"))
 }
 
-// suggest returns a hint that names the registered setting most similar to key.
-func (s *Set) suggest(key string) string {
+// suggestSetting returns a hint that names the registered setting most similar to key.
+func (s *Set) suggestSetting(key string) string {
 	var names []string
 	s.flags.VisitAll(func(f *pflag.Flag) { names = append(names, f.Name) })
 	if best := Nearest(key, names); best != "" {
@@ -176,15 +176,15 @@ func (s *Set) suggest(key string) string {
 func Nearest(word string, names []string) string {
 	best, bestDistance := "", 4
 	for _, name := range names {
-		if d := distance(word, name); d < bestDistance {
+		if d := editDistance(word, name); d < bestDistance {
 			best, bestDistance = name, d
 		}
 	}
 	return best
 }
 
-// distance is the Levenshtein distance.
-func distance(a, b string) int {
+// editDistance is the Levenshtein distance.
+func editDistance(a, b string) int {
 	row := make([]int, len(b)+1)
 	for j := range row {
 		row[j] = j
@@ -214,18 +214,18 @@ func readFile(file string) (map[string]string, error) {
 		return nil, fmt.Errorf("%s: %w", file, err)
 	}
 	flat := map[string]string{}
-	if err := flatten(flat, "", tree); err != nil {
+	if err := flattenTree(flat, "", tree); err != nil {
 		return nil, fmt.Errorf("%s: %w", file, err)
 	}
 	return flat, nil
 }
 
-func flatten(dst map[string]string, prefix string, tree map[string]any) error {
+func flattenTree(dst map[string]string, prefix string, tree map[string]any) error {
 	for key, v := range tree {
 		name := prefix + strings.ReplaceAll(key, "_", "-")
 		switch v := v.(type) {
 		case map[string]any:
-			if err := flatten(dst, name+"-", v); err != nil {
+			if err := flattenTree(dst, name+"-", v); err != nil {
 				return err
 			}
 		case []any, nil:
