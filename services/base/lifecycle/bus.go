@@ -120,13 +120,13 @@ func Hard(ctx context.Context) context.Context {
 
 // Register adds a long-running task. The task's Context ends when it should stop, and the task
 // calls End when it has stopped. If the phase has already begun, the Context ends immediately.
-func (b *Bus) Register(d Drain, name string) *Task { return b.add(d, name, nil) }
+func (b *Bus) Register(d Drain, name string) *Task { return b.addTask(d, name, nil) }
 
 // OnDrain registers a function to run in a shutdown phase. Its context ends when the phase's budget
 // is used up. The functions of one phase run concurrently. If the phase has already begun, OnDrain
 // returns false and the function never runs.
 func (b *Bus) OnDrain(d Drain, name string, run func(context.Context) error) bool {
-	return b.add(d, name, run) != nil
+	return b.addTask(d, name, run) != nil
 }
 
 // OnLeave registers a function that runs before the first phase of a graceful shutdown, while all
@@ -200,7 +200,7 @@ func (b *Bus) runLeaveFuncs() {
 	b.mu.Unlock()
 }
 
-func (b *Bus) add(d Drain, name string, run func(context.Context) error) *Task {
+func (b *Bus) addTask(d Drain, name string, run func(context.Context) error) *Task {
 	t := &Task{bus: b, name: name, phase: d, run: run, ended: make(chan struct{})}
 	t.hard, t.kill = context.WithCancelCause(context.Background())
 	t.soft, t.stop = context.WithCancelCause(context.WithValue(t.hard, hardKey{}, t.hard))
@@ -338,7 +338,7 @@ func (b *Bus) runPhases() {
 	}
 	b.runLeaveFuncs()
 	for d := range Drain(drainCount) {
-		b.drain(d)
+		b.runDrainPhase(d)
 	}
 	b.mu.Lock()
 	b.report.finish(b)
@@ -346,8 +346,8 @@ func (b *Bus) runPhases() {
 	close(b.done)
 }
 
-// drain runs one phase.
-func (b *Bus) drain(d Drain) {
+// runDrainPhase runs one phase.
+func (b *Bus) runDrainPhase(d Drain) {
 	if b.cfg.Entered != nil {
 		b.cfg.Entered(d)
 	}

@@ -90,9 +90,9 @@ func (s *Sequencer) Start() {
 	s.running = true
 	close(s.started)
 	s.phases[Boot].entered = time.Now()
-	moved := s.advance()
+	moved := s.advanceLocked()
 	s.mu.Unlock()
-	s.notify(moved)
+	s.notifyIfChanged(moved)
 }
 
 // Gate is the handle with which its owner must fire or fail one gate. If a Gate is garbage
@@ -149,28 +149,28 @@ func (s *Sequencer) resolveGate(g *gate, cause error) {
 	moved := false
 	if cause != nil {
 		g.state, g.err = gateFailed, cause
-		moved = s.fail(&GateError{Phase: g.phase, Gate: g.name, Cause: cause})
+		moved = s.failLocked(&GateError{Phase: g.phase, Gate: g.name, Cause: cause})
 	} else {
 		g.state = gateFired
 		s.phases[g.phase].open--
-		moved = s.advance()
+		moved = s.advanceLocked()
 	}
 	s.mu.Unlock()
-	s.notify(moved)
+	s.notifyIfChanged(moved)
 }
 
 // Fail fails startup for a reason that does not belong to a gate. It does nothing after startup has
 // ended.
 func (s *Sequencer) Fail(cause error) {
 	s.mu.Lock()
-	moved := s.fail(cause)
+	moved := s.failLocked(cause)
 	s.mu.Unlock()
-	s.notify(moved)
+	s.notifyIfChanged(moved)
 }
 
-// fail marks startup as failed, and reports whether that changed the state. The caller must hold
+// failLocked marks startup as failed, and reports whether that changed the state. The caller must hold
 // mu.
-func (s *Sequencer) fail(cause error) bool {
+func (s *Sequencer) failLocked(cause error) bool {
 	if s.failure != nil || s.current == Failed {
 		return false
 	}
@@ -179,9 +179,9 @@ func (s *Sequencer) fail(cause error) bool {
 	return true
 }
 
-// advance moves past the phases whose gates have all fired, and reports whether any phase passed.
+// advanceLocked moves past the phases whose gates have all fired, and reports whether any phase passed.
 // The caller must hold mu.
-func (s *Sequencer) advance() bool {
+func (s *Sequencer) advanceLocked() bool {
 	moved := false
 	for s.running && s.failure == nil && s.current < Failed && s.phases[s.current].open == 0 {
 		now := time.Now()
@@ -197,7 +197,7 @@ func (s *Sequencer) advance() bool {
 	return moved
 }
 
-func (s *Sequencer) notify(moved bool) {
+func (s *Sequencer) notifyIfChanged(moved bool) {
 	if moved && s.changed != nil {
 		s.changed()
 	}
@@ -206,18 +206,18 @@ func (s *Sequencer) notify(moved bool) {
 // Await waits until phase p has passed. It returns the startup error if startup fails first, or the
 // cause of ctx if ctx ends first.
 func (s *Sequencer) Await(ctx context.Context, p Phase) error {
-	return s.await(ctx, s.phases[p].passed)
+	return s.awaitPassed(ctx, s.phases[p].passed)
 }
 
 // AwaitEntry waits until p is the current phase or has passed.
 func (s *Sequencer) AwaitEntry(ctx context.Context, p Phase) error {
 	if p == Boot {
-		return s.await(ctx, s.started)
+		return s.awaitPassed(ctx, s.started)
 	}
 	return s.Await(ctx, p-1)
 }
 
-func (s *Sequencer) await(ctx context.Context, passed <-chan struct{}) error {
+func (s *Sequencer) awaitPassed(ctx context.Context, passed <-chan struct{}) error {
 	select { // A phase that has passed stays passed, even after a failure.
 	case <-passed:
 		return nil
@@ -261,10 +261,10 @@ func (s *Sequencer) Err() error {
 func (s *Sequencer) Phase() Phase {
 	s.mu.Lock()
 	defer s.mu.Unlock()
-	return s.phase()
+	return s.currentPhase()
 }
 
-func (s *Sequencer) phase() Phase {
+func (s *Sequencer) currentPhase() Phase {
 	if s.failure != nil {
 		return Failed
 	}

@@ -34,7 +34,7 @@ func (s *Sequencer) Snapshot() Snapshot {
 	s.mu.Lock()
 	defer s.mu.Unlock()
 	now := time.Now()
-	snap := Snapshot{Phase: s.phase().String(), Ready: s.current == Failed && s.failure == nil}
+	snap := Snapshot{Phase: s.currentPhase().String(), Ready: s.current == Failed && s.failure == nil}
 	if s.failure != nil {
 		snap.Error = s.failure.Error()
 	}
