@@ -50,7 +50,7 @@ func (r *Recorder) Findings() (findings []error) {
 	return findings
 }
 
-func (r *Recorder) record(entry slog.Record, p *Panic) {
+func (r *Recorder) recordPanic(entry slog.Record, p *Panic) {
 	r.mu.Lock()
 	defer r.mu.Unlock()
 	if r.latest == nil {
@@ -78,7 +78,7 @@ func (h recordingHandler) Handle(ctx context.Context, entry slog.Record) error {
 	}
 	for attr := range entry.Attrs {
 		if p, ok := attr.Value.Any().(*Panic); ok {
-			h.recorder.record(entry, p)
+			h.recorder.recordPanic(entry, p)
 		}
 	}
 	if !h.next.Enabled(ctx, entry.Level) {

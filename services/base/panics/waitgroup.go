@@ -16,12 +16,12 @@ type WaitGroup struct {
 func (g *WaitGroup) Go(f func()) {
 	g.group.Add(1)
 	go func() {
-		defer g.finish()
+		defer g.recoverAndFinish()
 		f()
 	}()
 }
 
-func (g *WaitGroup) finish() {
+func (g *WaitGroup) recoverAndFinish() {
 	if recovered := recover(); recovered != nil {
 		g.first.CompareAndSwap(nil, Capture(recovered))
 	}
