@@ -98,9 +98,9 @@ func (g Gate) hasPassword(authorization string) bool {
 // Refusal is the message for clients that a Gate does not admit.
 const Refusal = "access denied: connect from this machine or a network in --scrape-from, or send the password from --scrape-password-file"
 
-// guard wraps a handler with the gate's check. Profiles reveal memory contents, so remote clients
+// guardHandler wraps a handler with the gate's check. Profiles reveal memory contents, so remote clients
 // need the password for them even if their network is allowed.
-func (g Gate) guard(h http.Handler) http.Handler {
+func (g Gate) guardHandler(h http.Handler) http.Handler {
 	return http.HandlerFunc(func(w http.ResponseWriter, r *http.Request) {
 		switch {
 		case !g.Admits(r.RemoteAddr, r.Header.Get("Authorization")):

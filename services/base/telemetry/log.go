@@ -15,20 +15,20 @@ type LogConfig struct {
 
 // Validate returns an error if the log level or format is unknown.
 func (c LogConfig) Validate() error {
-	_, err := c.handler(io.Discard)
+	_, err := c.newHandler(io.Discard)
 	return err
 }
 
 // NewLogger returns a logger that writes to w.
 func NewLogger(w io.Writer, c LogConfig) (*slog.Logger, error) {
-	h, err := c.handler(w)
+	h, err := c.newHandler(w)
 	if err != nil {
 		return nil, err
 	}
 	return slog.New(h), nil
 }
 
-func (c LogConfig) handler(w io.Writer) (slog.Handler, error) {
+func (c LogConfig) newHandler(w io.Writer) (slog.Handler, error) {
 	var level slog.Level
 	switch strings.ToLower(c.Level) {
 	case "debug":

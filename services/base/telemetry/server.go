@@ -49,12 +49,12 @@ type Server struct {
 // NewServer returns a Server for addr that does not listen yet.
 func NewServer(addr string, probes Probes) *Server {
 	s := &Server{addr: addr, probes: probes, mux: http.NewServeMux()}
-	s.mux.HandleFunc("GET /livez", s.livez)
-	s.mux.HandleFunc("GET /startupz", s.startupz)
-	s.mux.HandleFunc("GET /readyz", s.readyz)
+	s.mux.HandleFunc("GET /livez", s.serveLivez)
+	s.mux.HandleFunc("GET /startupz", s.serveStartupz)
+	s.mux.HandleFunc("GET /readyz", s.serveReadyz)
 	s.mux.Handle("GET /metrics", promhttp.HandlerFor(probes.Gatherer, promhttp.HandlerOpts{}))
 	s.server = &http.Server{
-		Handler:           probes.Gate.guard(s.mux),
+		Handler:           probes.Gate.guardHandler(s.mux),
 		ReadHeaderTimeout: 5 * time.Second,
 		IdleTimeout:       time.Minute,
 		MaxHeaderBytes:    64 << 10,
@@ -120,11 +120,11 @@ func (s *Server) Close() error {
 	return s.server.Close()
 }
 
-func (s *Server) livez(w http.ResponseWriter, _ *http.Request) {
+func (s *Server) serveLivez(w http.ResponseWriter, _ *http.Request) {
 	writeJSON(w, true, map[string]any{"live": true})
 }
 
-func (s *Server) startupz(w http.ResponseWriter, _ *http.Request) {
+func (s *Server) serveStartupz(w http.ResponseWriter, _ *http.Request) {
 	snap := s.probes.Startup()
 	writeJSON(w, snap.Error == "" || snap.Ready, snap)
 }
@@ -139,7 +139,7 @@ type readiness struct {
 	OpenGates   []string `json:"open_gates"`
 }
 
-func (s *Server) readyz(w http.ResponseWriter, _ *http.Request) {
+func (s *Server) serveReadyz(w http.ResponseWriter, _ *http.Request) {
 	snap := s.probes.Startup()
 	r := readiness{Draining: s.probes.Draining(), Phase: snap.Phase, Error: snap.Error, OpenGates: snap.OpenGates()}
 	if s.probes.Unavailable != nil {
