@@ -52,7 +52,7 @@ func (c *Client) Fetch(ctx context.Context) (uint64, error) {
 		c.busy = true
 		c.mu.Unlock()
 		ts, err := c.source.Timestamps(ctx, 1, c.oldest())
-		c.next(ctx)
+		c.startNextFetch(ctx)
 		return ts, err
 	}
 	ch := make(chan result, 1)
@@ -73,9 +73,9 @@ func (c *Client) Waiting() int64 {
 	return int64(len(c.waiting))
 }
 
-// next starts a request for the callers that arrived during the previous one. The request outlives
+// startNextFetch starts a request for the callers that arrived during the previous one. The request outlives
 // ctx, because other callers wait for it.
-func (c *Client) next(ctx context.Context) {
+func (c *Client) startNextFetch(ctx context.Context) {
 	c.mu.Lock()
 	defer c.mu.Unlock()
 	if len(c.waiting) == 0 {
@@ -95,6 +95,6 @@ func (c *Client) next(ctx context.Context) {
 		for i, ch := range round {
 			ch <- result{first + uint64(i)*Step, err}
 		}
-		c.next(ctx)
+		c.startNextFetch(ctx)
 	}()
 }
