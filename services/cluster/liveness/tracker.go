@@ -74,7 +74,7 @@ func (t *Tracker) Record(e Event) {
 	}
 	e.From = old.state
 	for _, s := range t.subs {
-		s.put(e, old.draining)
+		s.queueEvent(e, old.draining)
 	}
 }
 
@@ -119,7 +119,7 @@ type pending struct {
 	draining bool // the member's Draining flag as the subscriber last saw it
 }
 
-func (s *Events) put(e Event, draining bool) {
+func (s *Events) queueEvent(e Event, draining bool) {
 	s.mu.Lock()
 	defer s.mu.Unlock()
 	if old, waits := s.pending[e.Member]; waits {
