@@ -241,7 +241,7 @@ func parted(t *testing.T, names ...string) []*replica {
 	if err != nil {
 		t.Fatal(err)
 	}
-	if err := store.save(&metadata{Format: 1, Index: 50, Term: 2, Configuration: config, ConfigurationIndex: 1, FSMIndex: 50, FSMTerm: 2}); err != nil {
+	if err := store.saveMetadata(&metadata{Format: 1, Index: 50, Term: 2, Configuration: config, ConfigurationIndex: 1, FSMIndex: 50, FSMTerm: 2}); err != nil {
 		t.Fatal(err)
 	}
 	for i, m := range all[1:] {
@@ -492,7 +492,7 @@ func TestSnapshotBringsTheNewestMembers(t *testing.T) {
 			if m.fsm.n != 1 {
 				t.Errorf("%s received %d states, want 1", m.name, m.fsm.n)
 			}
-			servers := m.group.store.newest().raft().Configuration.Servers
+			servers := m.group.store.newest().toRaftMeta().Configuration.Servers
 			found := false
 			for _, s := range servers {
 				found = found || s.ID == raft.ServerID(m.name)

@@ -11,7 +11,7 @@ import (
 
 // notProposed returns the error for a proposal that never entered the log.
 func (g *Group) notProposed(cause error) error {
-	if err := g.failed(); err != nil {
+	if err := g.logFailure(); err != nil {
 		return err
 	}
 	l := g.Leader()
@@ -23,8 +23,8 @@ func (g *Group) notProposed(cause error) error {
 	return e
 }
 
-// failed returns an error if the log has failed and no longer accepts writes.
-func (g *Group) failed() error {
+// logFailure returns an error if the log has failed and no longer accepts writes.
+func (g *Group) logFailure() error {
 	if err := g.cfg.Log.Log().Err(); err != nil {
 		return dberr.Wrap(err, dberr.IOError, "the log of group %d has failed", g.cfg.ID)
 	}
@@ -44,15 +44,15 @@ func (g *Group) translateError(index uint64, err error) error {
 		// The outcome is known: a full log rejects the whole batch before writing any of it, and raft
 		// replicates only entries that it has stored.
 		return dberr.Wrap(err, dberr.DiskFull, "the disk is full: group %d cannot append to its log", g.cfg.ID)
-	case g.failed() != nil:
+	case g.logFailure() != nil:
 		return dberr.Wrap(err, dberr.IOError, "the log of group %d failed while it stored entry %d", g.cfg.ID, index)
 	}
 	return dberr.Wrap(err, dberr.StatementCompletionUnknown, "group %d lost its leader while entry %d was in flight", g.cfg.ID, index)
 }
 
-// abandoned returns the error for a proposal that raft will never complete.
-func (g *Group) abandoned() error {
-	if err := g.failed(); err != nil {
+// abandonedError returns the error for a proposal that raft will never complete.
+func (g *Group) abandonedError() error {
+	if err := g.logFailure(); err != nil {
 		return err
 	}
 	return dberr.Wrap(raft.ErrRaftShutdown, dberr.StatementCompletionUnknown, "group %d stopped while a proposal was in flight", g.cfg.ID)

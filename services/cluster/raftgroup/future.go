@@ -89,13 +89,13 @@ type queue struct {
 
 func newQueue(g *Group) *queue {
 	q := &queue{g: g, pending: make(chan *Future, 4096), wake: make(chan struct{}, 1), drained: make(chan struct{})}
-	q.later = time.AfterFunc(time.Hour, q.kick)
+	q.later = time.AfterFunc(time.Hour, q.wakeRunner)
 	q.later.Stop()
 	go q.run()
 	return q
 }
 
-func (q *queue) kick() {
+func (q *queue) wakeRunner() {
 	select {
 	case q.wake <- struct{}{}:
 	default:
@@ -106,11 +106,11 @@ func (q *queue) add(f *Future) {
 	select {
 	case q.pending <- f:
 	default:
-		q.kick()
+		q.wakeRunner()
 		q.pending <- f
 	}
 	if f.then == nil {
-		q.kick()
+		q.wakeRunner()
 	} else if !q.armed.Swap(true) {
 		q.later.Reset(callbackDelay)
 	}
@@ -126,7 +126,7 @@ func (q *queue) run() {
 				if !ok {
 					return
 				}
-				q.await(f)
+				q.awaitFuture(f)
 			default:
 				more = false
 			}
@@ -134,7 +134,7 @@ func (q *queue) run() {
 	}
 }
 
-func (q *queue) await(f *Future) {
+func (q *queue) awaitFuture(f *Future) {
 	q.mu.Lock()
 	q.current = f
 	q.mu.Unlock()
@@ -157,13 +157,13 @@ func (q *queue) await(f *Future) {
 func (q *queue) close() {
 	close(q.pending)
 	q.later.Stop()
-	q.kick()
+	q.wakeRunner()
 }
 
-// abandon fails the futures that raft will never complete because they were still in its channel
+// failAbandoned fails the futures that raft will never complete because they were still in its channel
 // when it stopped.
-func (q *queue) abandon() {
-	err := q.g.abandoned()
+func (q *queue) failAbandoned() {
+	err := q.g.abandonedError()
 	q.mu.Lock()
 	if q.current != nil {
 		q.current.complete(nil, 0, err)
@@ -178,9 +178,9 @@ func (q *queue) abandon() {
 // oldest one.
 func (g *Group) Queued() int { return len(g.queue.pending) }
 
-// enqueue starts a raft operation unless the group is closing. The callback then is nil if the
+// startOperation starts a raft operation unless the group is closing. The callback then is nil if the
 // caller waits for the future.
-func (g *Group) enqueue(start func() raft.Future, then func(resp any, err error)) *Future {
+func (g *Group) startOperation(start func() raft.Future, then func(resp any, err error)) *Future {
 	g.gate.RLock()
 	defer g.gate.RUnlock()
 	if g.closing {

@@ -80,14 +80,14 @@ func (g *Group) start() error {
 		return err
 	}
 	g.trimmer = newTrimmer(g)
-	g.machine = &machine{fsm: g.cfg.FSM, store: g.store, applyDone: g.applied}
+	g.machine = &machine{fsm: g.cfg.FSM, store: g.store, applyDone: g.onApplied}
 	g.store.configAt = g.machine.configAt
 	if g.cfg.Founded {
 		if err := g.initFoundedLog(context.Background()); err != nil {
 			return err
 		}
 	}
-	if err := g.recover(context.Background()); err != nil {
+	if err := g.recoverState(context.Background()); err != nil {
 		return err
 	}
 	if err := g.bootstrap(); err != nil {
@@ -109,30 +109,30 @@ func (g *Group) start() error {
 	notify := make(chan bool, 16)
 	g.raft, err = raft.NewRaft(g.raftConfig(notify), g.machine, g.entries, stable{g.cfg.Log, g.stopping}, g.store, g.trans)
 	if err != nil {
-		g.leave()
+		g.leaveNetwork()
 		return err
 	}
-	g.entries.begin()
+	g.entries.adoptConfigurations()
 	g.queue = newQueue(g)
 	go g.trimmer.run()
 	g.watcher = newWatcher(g, notify)
 	g.trans.Attach(peer{g})
-	if g.sole() {
+	if g.isSoleVoter() {
 		g.trans.Campaign()
 	}
 	return nil
 }
 
-// applied is called when the FSM has applied entries.
-func (g *Group) applied() {
+// onApplied is called when the FSM has applied entries.
+func (g *Group) onApplied() {
 	g.trimmer.wakeIfDue()
-	if g.view.Load().Leading && !g.sole() {
+	if g.view.Load().Leading && !g.isSoleVoter() {
 		g.trans.Announce()
 	}
 }
 
-// leave detaches the group from the network.
-func (g *Group) leave() {
+// leaveNetwork detaches the group from the network.
+func (g *Group) leaveNetwork() {
 	g.trans.Leave()
 	if g.net != nil {
 		g.net.Close()
@@ -161,8 +161,8 @@ func (g *Group) raftConfig(notify chan<- bool) *raft.Config {
 	return c
 }
 
-// recover checks the FSM's state against the log before raft starts.
-func (g *Group) recover(ctx context.Context) error {
+// recoverState checks the FSM's state against the log before raft starts.
+func (g *Group) recoverState(ctx context.Context) error {
 	index, term, err := g.cfg.FSM.Persisted(ctx)
 	if err != nil {
 		return err
@@ -170,25 +170,25 @@ func (g *Group) recover(ctx context.Context) error {
 	if meta := g.store.newest(); meta != nil && meta.Spool != "" {
 		// The process crashed after it received a snapshot and before the restore was recorded as
 		// finished. Restore it again, whatever position the FSM reports.
-		if err := g.restore(meta); err != nil {
+		if err := g.restoreSnapshot(meta); err != nil {
 			return err
 		}
 		if index, term, err = g.cfg.FSM.Persisted(ctx); err != nil {
 			return err
 		}
-		if err := g.store.release(position{index, term}); err != nil {
+		if err := g.store.releaseSpool(position{index, term}); err != nil {
 			return err
 		}
 	}
 	if err := g.checkConsistency(position{index, term}); err != nil {
 		return err
 	}
-	g.machine.deliver(position{index, term})
+	g.machine.recordDelivered(position{index, term})
 	return g.loadConfigurations(index)
 }
 
-// restore loads a received snapshot into the FSM.
-func (g *Group) restore(meta *metadata) error {
+// restoreSnapshot loads a received snapshot into the FSM.
+func (g *Group) restoreSnapshot(meta *metadata) error {
 	rc, err := g.store.openSpool(meta)
 	if err != nil {
 		return err
@@ -214,7 +214,7 @@ func (g *Group) loadConfigurations(applied uint64) error {
 		case err != nil:
 			return err
 		case l.Type == raft.LogConfiguration:
-			g.machine.configure(configuration{l.Index, l.Data})
+			g.machine.recordConfiguration(configuration{l.Index, l.Data})
 		}
 	}
 	return nil
@@ -313,13 +313,13 @@ func (g *Group) initFoundedLog(ctx context.Context) error {
 	if err := g.cfg.Log.SetUint64(currentTerm, 1); err != nil {
 		return err
 	}
-	return g.store.save(&metadata{
+	return g.store.saveMetadata(&metadata{
 		Format: snapshotFormat, Index: 1, Term: 1, Configuration: g.firstConfiguration(), ConfigurationIndex: 1, FSMIndex: 1, FSMTerm: 1,
 	})
 }
 
-// sole reports whether this member is the only voter.
-func (g *Group) sole() bool { return g.entries.now.Load().sole }
+// isSoleVoter reports whether this member is the only voter.
+func (g *Group) isSoleVoter() bool { return g.entries.now.Load().sole }
 
 // Propose appends data to the log. The caller must not modify data afterwards. Propose may block
 // while the log is busy, but it never waits for the entry to be applied.
@@ -339,12 +339,12 @@ func (g *Group) propose(data []byte, then func(resp any, err error)) *Future {
 	if limit := g.cfg.Log.Log().MaxEntry(); len(data) > limit {
 		return failedFuture(dberr.New(dberr.ProgramLimitExceeded, "a command of %d bytes exceeds the log's limit of %d", len(data), limit))
 	}
-	return g.enqueue(func() raft.Future { return g.raft.Apply(data, 0) }, then)
+	return g.startOperation(func() raft.Future { return g.raft.Apply(data, 0) }, then)
 }
 
 // Barrier waits until all earlier proposals have been applied.
 func (g *Group) Barrier(ctx context.Context) error {
-	_, _, err := g.enqueue(func() raft.Future { return g.raft.Barrier(0) }, nil).Wait(ctx)
+	_, _, err := g.startOperation(func() raft.Future { return g.raft.Barrier(0) }, nil).Wait(ctx)
 	return err
 }
 
@@ -374,7 +374,7 @@ func (g *Group) Snapshot(ctx context.Context) error {
 	}
 	rc := g.raft.ReloadableConfig()
 	rc.TrailingLogs = 0
-	if !g.sole() {
+	if !g.isSoleVoter() {
 		rc.TrailingLogs = g.cfg.Log.Tail(g.cfg.TrailingBytes)
 	}
 	if err := g.raft.ReloadConfig(rc); err != nil {
@@ -384,8 +384,8 @@ func (g *Group) Snapshot(ctx context.Context) error {
 	switch err := g.raft.Snapshot().Error(); {
 	case err == nil, err == raft.ErrNothingNewToSnapshot:
 		return nil
-	case g.failed() != nil:
-		return g.failed()
+	case g.logFailure() != nil:
+		return g.logFailure()
 	case err == raft.ErrRaftShutdown:
 		return dberr.Wrap(err, dberr.Draining, "group %d is stopping", g.cfg.ID)
 	default:
@@ -408,7 +408,7 @@ func (g *Group) Shutdown(ctx context.Context) error {
 func (g *Group) shutdown(ctx context.Context) error {
 	g.HandOver(ctx)
 	close(g.stopping)
-	if g.failed() != nil {
+	if g.logFailure() != nil {
 		// No in-flight proposal can succeed, and raft's goroutine may already have exited.
 		g.raft.Shutdown()
 	}
@@ -435,8 +435,8 @@ func (g *Group) shutdown(ctx context.Context) error {
 	case <-ctx.Done():
 		err = dberr.Wrap(context.Cause(ctx), dberr.Internal, "raft of group %d did not stop in time", g.cfg.ID)
 	}
-	g.queue.abandon()
+	g.queue.failAbandoned()
 	g.watcher.stop()
-	g.leave()
+	g.leaveNetwork()
 	return err
 }

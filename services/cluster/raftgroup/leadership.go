@@ -128,7 +128,7 @@ func (w *watcher) run() {
 		}
 		select {
 		case leading := <-w.notify:
-			w.changed(leading)
+			w.onLeadershipChange(leading)
 		case <-proven:
 			w.finishBarrier()
 		case <-w.retry:
@@ -139,24 +139,24 @@ func (w *watcher) run() {
 			// A failed log cannot store votes either, so raft must stop.
 			failed = nil
 			w.g.raft.Shutdown()
-			w.publish(Leadership{Term: w.g.raft.CurrentTerm()})
+			w.publishLeadership(Leadership{Term: w.g.raft.CurrentTerm()})
 		case <-w.quit:
 			w.g.raft.DeregisterObserver(w.observer)
-			w.publish(Leadership{Term: w.g.raft.CurrentTerm()})
+			w.publishLeadership(Leadership{Term: w.g.raft.CurrentTerm()})
 			return
 		}
 	}
 }
 
-// changed handles raft's notification that it gained or lost leadership.
-func (w *watcher) changed(leading bool) {
+// onLeadershipChange handles raft's notification that it gained or lost leadership.
+func (w *watcher) onLeadershipChange(leading bool) {
 	w.barrier, w.retry = nil, nil
 	if w.g.view.Load().Leading {
-		w.publish(Leadership{Term: w.g.raft.CurrentTerm()})
+		w.publishLeadership(Leadership{Term: w.g.raft.CurrentTerm()})
 	}
 	if leading {
 		w.proposeBarrier()
-	} else if w.g.sole() {
+	} else if w.g.isSoleVoter() {
 		w.retry = time.After(retryCampaign)
 	}
 }
@@ -165,7 +165,7 @@ func (w *watcher) changed(leading bool) {
 // current term.
 func (w *watcher) proposeBarrier() {
 	w.term = w.g.raft.CurrentTerm()
-	w.barrier = w.g.enqueue(func() raft.Future { return w.g.raft.Barrier(0) }, nil)
+	w.barrier = w.g.startOperation(func() raft.Future { return w.g.raft.Barrier(0) }, nil)
 }
 
 func (w *watcher) finishBarrier() {
@@ -178,7 +178,7 @@ func (w *watcher) finishBarrier() {
 		w.retry = time.After(retryCampaign)
 		return
 	}
-	w.publish(Leadership{Leading: true, Term: w.term, Leader: w.g.cfg.Node})
+	w.publishLeadership(Leadership{Leading: true, Term: w.term, Leader: w.g.cfg.Node})
 	w.g.trans.Announce() // also covers entries committed by the previous leader
 }
 
@@ -186,10 +186,10 @@ func (w *watcher) finishBarrier() {
 func (w *watcher) retryLeadership() {
 	w.retry = nil
 	switch {
-	case w.g.failed() != nil:
+	case w.g.logFailure() != nil:
 	case w.g.raft.State() == raft.Leader:
 		w.proposeBarrier()
-	case w.g.sole():
+	case w.g.isSoleVoter():
 		w.g.trans.Campaign()
 		w.retry = time.After(heartbeat) // in case raft's own timer won or the log is still full
 	}
@@ -200,11 +200,11 @@ func (w *watcher) publishLeader() {
 	if w.g.raft.State() != raft.Leader {
 		l := w.g.Leader()
 		l.Leading = false
-		w.publish(l)
+		w.publishLeadership(l)
 	}
 }
 
-func (w *watcher) publish(l Leadership) {
+func (w *watcher) publishLeadership(l Leadership) {
 	w.g.trans.Changed()
 	w.mu.Lock()
 	defer w.mu.Unlock()

@@ -47,7 +47,7 @@ var _ raft.BatchingFSM = (*machine)(nil)
 func (m *machine) ApplyBatch(entries []*raft.Log) []any {
 	for _, e := range entries { // record configurations before the FSM shows them as applied
 		if e.Type == raft.LogConfiguration {
-			m.configure(configuration{e.Index, e.Data})
+			m.recordConfiguration(configuration{e.Index, e.Data})
 		}
 	}
 	answers := m.fsm.ApplyBatch(entries)
@@ -55,7 +55,7 @@ func (m *machine) ApplyBatch(entries []*raft.Log) []any {
 		panic(fmt.Sprintf("raftgroup: FSM gave %d answers to %d entries", len(answers), len(entries)))
 	}
 	last := entries[len(entries)-1]
-	m.deliver(position{last.Index, last.Term})
+	m.recordDelivered(position{last.Index, last.Term})
 	m.applyDone()
 	return answers
 }
@@ -63,8 +63,8 @@ func (m *machine) ApplyBatch(entries []*raft.Log) []any {
 // Apply implements raft.FSM; raft prefers ApplyBatch.
 func (m *machine) Apply(l *raft.Log) any { return m.ApplyBatch([]*raft.Log{l})[0] }
 
-// configure records a committed configuration.
-func (m *machine) configure(c configuration) {
+// recordConfiguration records a committed configuration.
+func (m *machine) recordConfiguration(c configuration) {
 	m.mu.Lock()
 	defer m.mu.Unlock()
 	if n := len(m.configs); n == 0 || m.configs[n-1].index < c.index {
@@ -85,7 +85,7 @@ func (m *machine) configAt(index uint64) (c configuration, ok bool) {
 	return c, false
 }
 
-func (m *machine) deliver(p position) {
+func (m *machine) recordDelivered(p position) {
 	m.mu.Lock()
 	defer m.mu.Unlock()
 	if p.index > m.delivered.index {
@@ -100,16 +100,16 @@ func (m *machine) deliver(p position) {
 	}
 }
 
-// reached returns the index up to which all entries are either applied or of a type that the FSM
+// reachedIndex returns the index up to which all entries are either applied or of a type that the FSM
 // never sees.
-func (m *machine) reached() uint64 { return max(m.applied.Load(), m.settled.Load()) }
+func (m *machine) reachedIndex() uint64 { return max(m.applied.Load(), m.settled.Load()) }
 
-// await waits until all entries up to index that are delivered to the FSM have been applied. The
+// awaitApplied waits until all entries up to index that are delivered to the FSM have been applied. The
 // function committed returns the commit index. It is needed because a follower's log may end with
 // entries that the leader does not have.
-func (m *machine) await(ctx context.Context, index uint64, log raft.LogStore, committed func() uint64) error {
+func (m *machine) awaitApplied(ctx context.Context, index uint64, log raft.LogStore, committed func() uint64) error {
 	for {
-		next := m.reached() + 1
+		next := m.reachedIndex() + 1
 		if next > index {
 			return nil
 		}
@@ -165,20 +165,20 @@ func (m *machine) Restore(rc io.ReadCloser) error {
 	if err := m.fsm.Restore(rc); err != nil {
 		return err
 	}
-	return m.restored(context.Background())
+	return m.finishRestore(context.Background())
 }
 
-// restored reads the durable position of the restored FSM and deletes the spool file, which was
+// finishRestore reads the durable position of the restored FSM and deletes the spool file, which was
 // kept in case of a crash.
-func (m *machine) restored(ctx context.Context) error {
+func (m *machine) finishRestore(ctx context.Context) error {
 	index, term, err := m.fsm.Persisted(ctx)
 	if err != nil {
 		return err
 	}
-	if err := m.store.release(position{index, term}); err != nil {
+	if err := m.store.releaseSpool(position{index, term}); err != nil {
 		return err
 	}
-	m.deliver(position{index, term})
+	m.recordDelivered(position{index, term})
 	return nil
 }
 

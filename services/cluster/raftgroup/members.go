@@ -31,7 +31,7 @@ func (g *Group) Members() []Member {
 	return all
 }
 
-func (g *Group) member(node string) (m Member, ok bool) {
+func (g *Group) findMember(node string) (m Member, ok bool) {
 	for _, m := range g.Members() {
 		if m.Node == node {
 			return m, true
@@ -44,10 +44,10 @@ func (g *Group) member(node string) (m Member, ok bool) {
 // leader can add a learner. AddLearner returns when the configuration is committed, without waiting
 // for the learner to catch up.
 func (g *Group) AddLearner(ctx context.Context, node string) error {
-	if _, ok := g.member(node); ok {
+	if _, ok := g.findMember(node); ok {
 		return g.Barrier(ctx) // the entry that added it may not be committed yet
 	}
-	return g.configure(ctx, func() raft.Future {
+	return g.changeConfiguration(ctx, func() raft.Future {
 		return g.raft.AddNonvoter(raft.ServerID(node), raft.ServerAddress(node), 0, 0)
 	})
 }
@@ -68,7 +68,7 @@ func (g *Group) Promote(ctx context.Context, node string) error {
 		if leading, _ := g.Leadership(); !leading {
 			return g.notProposed(raft.ErrNotLeader)
 		}
-		m, ok := g.member(node)
+		m, ok := g.findMember(node)
 		switch {
 		case !ok:
 			return dberr.New(dberr.UndefinedObject, "%s is not a member of group %d", node, g.cfg.ID)
@@ -85,7 +85,7 @@ func (g *Group) Promote(ctx context.Context, node string) error {
 			return dberr.Wrap(context.Cause(ctx), dberr.ObjectNotInPrerequisiteState, "%s has not caught up with group %d yet", node, g.cfg.ID)
 		}
 	}
-	return g.configure(ctx, func() raft.Future {
+	return g.changeConfiguration(ctx, func() raft.Future {
 		return g.raft.AddVoter(raft.ServerID(node), raft.ServerAddress(node), 0, 0)
 	})
 }
@@ -93,25 +93,25 @@ func (g *Group) Promote(ctx context.Context, node string) error {
 // Remove removes a member from the group. It refuses to remove the last voter or the leader itself.
 // Use Transfer first to remove the leader.
 func (g *Group) Remove(ctx context.Context, node string) error {
-	m, ok := g.member(node)
+	m, ok := g.findMember(node)
 	switch {
 	case !ok:
 		return g.Barrier(ctx)
 	case node == g.cfg.Node:
 		return dberr.New(dberr.ObjectNotInPrerequisiteState, "%s leads group %d", node, g.cfg.ID).
 			WithHint("Transfer the leadership first.")
-	case m.Voter && g.sole():
+	case m.Voter && g.isSoleVoter():
 		return dberr.New(dberr.ObjectNotInPrerequisiteState, "%s is the last voter of group %d", node, g.cfg.ID)
 	}
-	return g.configure(ctx, func() raft.Future { return g.raft.RemoveServer(raft.ServerID(node), 0, 0) })
+	return g.changeConfiguration(ctx, func() raft.Future { return g.raft.RemoveServer(raft.ServerID(node), 0, 0) })
 }
 
-// configure starts a configuration change and waits for its outcome.
-func (g *Group) configure(ctx context.Context, start func() raft.Future) error {
+// changeConfiguration starts a configuration change and waits for its outcome.
+func (g *Group) changeConfiguration(ctx context.Context, start func() raft.Future) error {
 	if leading, _ := g.Leadership(); !leading {
 		return g.notProposed(raft.ErrNotLeader)
 	}
-	_, _, err := g.enqueue(start, nil).Wait(ctx)
+	_, _, err := g.startOperation(start, nil).Wait(ctx)
 	return err
 }
 
@@ -147,7 +147,7 @@ func (g *Group) Successor(ctx context.Context, node string) (string, error) {
 	if node == g.cfg.Node {
 		return node, nil
 	}
-	if m, ok := g.member(node); node != "" && (!ok || !m.Voter) {
+	if m, ok := g.findMember(node); node != "" && (!ok || !m.Voter) {
 		return "", dberr.New(dberr.ObjectNotInPrerequisiteState, "%s is not a voter of group %d", node, g.cfg.ID)
 	}
 	if node == "" {
@@ -182,7 +182,7 @@ func (g *Group) Transfer(ctx context.Context, node string) error {
 		}
 	})
 	defer cancel()
-	_, _, err = g.enqueue(func() raft.Future {
+	_, _, err = g.startOperation(func() raft.Future {
 		return g.raft.LeadershipTransferToServer(raft.ServerID(node), raft.ServerAddress(node))
 	}, nil).Wait(ctx)
 	if err != nil {

@@ -22,12 +22,12 @@ func (g *Group) Follow(ctx context.Context) error {
 		return g.notProposed(err)
 	case index == 0:
 		return g.notProposed(raft.ErrNotLeader) // no leader could be asked
-	case g.machine.reached() >= index:
+	case g.machine.reachedIndex() >= index:
 		return nil
 	}
 	soon, cancel := context.WithTimeout(ctx, catchUp)
 	defer cancel()
-	if err := g.machine.await(soon, index, g.cfg.Log, g.raft.CommitIndex); err != nil {
+	if err := g.machine.awaitApplied(soon, index, g.cfg.Log, g.raft.CommitIndex); err != nil {
 		if ctx.Err() != nil {
 			return context.Cause(ctx)
 		}
@@ -40,29 +40,29 @@ func (g *Group) Follow(ctx context.Context) error {
 // at some moment after the call began, and has applied everything that was committed when the call
 // began.
 func (g *Group) Confirm(ctx context.Context) error {
-	commit, err := g.confirm(ctx)
+	commit, err := g.confirmLeadership(ctx)
 	if err != nil {
 		return err
 	}
-	return g.machine.await(ctx, commit, g.cfg.Log, g.raft.CommitIndex)
+	return g.machine.awaitApplied(ctx, commit, g.cfg.Log, g.raft.CommitIndex)
 }
 
 // ConfirmLeadership is like Confirm, but does not wait for the state machine. It is for callers
 // that already know which entries are committed.
 func (g *Group) ConfirmLeadership(ctx context.Context) error {
-	_, err := g.confirm(ctx)
+	_, err := g.confirmLeadership(ctx)
 	return err
 }
 
-// confirm verifies leadership and returns the commit index from the start of the call. A sole voter
+// confirmLeadership verifies leadership and returns the commit index from the start of the call. A sole voter
 // needs no round trip. Otherwise a quorum must confirm that it is still in this member's term (see
 // package raftnet).
-func (g *Group) confirm(ctx context.Context) (commit uint64, err error) {
+func (g *Group) confirmLeadership(ctx context.Context) (commit uint64, err error) {
 	leading, term := g.Leadership()
 	if !leading {
 		return 0, g.notProposed(raft.ErrNotLeader)
 	}
-	if commit = g.raft.CommitIndex(); g.sole() {
+	if commit = g.raft.CommitIndex(); g.isSoleVoter() {
 		return commit, nil
 	}
 	switch confirmed, _, err := g.trans.Confirm(ctx); {

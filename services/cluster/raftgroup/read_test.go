@@ -333,13 +333,13 @@ func TestAwaitedEntryIsAppliedMeanwhile(t *testing.T) {
 			for asked.Load() <= index {
 				runtime.Gosched()
 			}
-			m.deliver(position{index + 1, 1})
+			m.recordDelivered(position{index + 1, 1})
 		}
 	}()
 	for index := uint64(1); index <= entries; index++ {
 		asked.Store(index)
 		ctx, cancel := context.WithTimeout(t.Context(), 10*time.Second)
-		err := m.await(ctx, index, raft.NewInmemStore(), func() uint64 { return index })
+		err := m.awaitApplied(ctx, index, raft.NewInmemStore(), func() uint64 { return index })
 		cancel()
 		if err != nil {
 			t.Fatalf("entry %d: %v", index, err)

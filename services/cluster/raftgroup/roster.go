@@ -65,7 +65,7 @@ func newEntries(log *raftlog.Group, store *snapshots, node string) *entries {
 	}
 	e.now.Store(e.before)
 	e.starting.Store(true)
-	store.received = e.replace
+	store.received = e.replaceConfiguration
 	return e
 }
 
@@ -96,8 +96,8 @@ func (e *entries) standIn(index uint64, l *raft.Log) bool {
 	return true
 }
 
-// begin adopts the configurations that NewRaft has read. It runs before raft receives any message.
-func (e *entries) begin() {
+// adoptConfigurations adopts the configurations that NewRaft has read. It runs before raft receives any message.
+func (e *entries) adoptConfigurations() {
 	e.starting.Store(false)
 	e.mu.Lock()
 	defer e.mu.Unlock()
@@ -119,12 +119,12 @@ func (e *entries) StoreLog(l *raft.Log) error { return e.StoreLogs([]*raft.Log{l
 func (e *entries) StoreLogs(ls []*raft.Log) error {
 	for _, l := range ls {
 		if l.Type == raft.LogConfiguration {
-			e.replace(l.Index, raft.DecodeConfiguration(l.Data))
+			e.replaceConfiguration(l.Index, raft.DecodeConfiguration(l.Data))
 		}
 	}
 	err := e.Group.StoreLogs(ls)
 	if err != nil {
-		e.revert(ls[0].Index)
+		e.revertConfiguration(ls[0].Index)
 	} else if e.now.Load().sole {
 		e.final.Store(ls[len(ls)-1].Index)
 		if e.committed != nil {
@@ -137,16 +137,16 @@ func (e *entries) StoreLogs(ls []*raft.Log) error {
 	return err
 }
 
-func (e *entries) replace(index uint64, c raft.Configuration) {
+func (e *entries) replaceConfiguration(index uint64, c raft.Configuration) {
 	e.mu.Lock()
 	defer e.mu.Unlock()
 	e.before = e.now.Load()
 	e.now.Store(newRoster(index, c, e.node))
 }
 
-// revert discards the current configuration if its entry is at or after first. The previous
+// revertConfiguration discards the current configuration if its entry is at or after first. The previous
 // configuration is committed, because raft allows only one change at a time.
-func (e *entries) revert(first uint64) {
+func (e *entries) revertConfiguration(first uint64) {
 	e.mu.Lock()
 	defer e.mu.Unlock()
 	if e.now.Load().index >= first {
@@ -162,7 +162,7 @@ func (e *entries) revert(first uint64) {
 func (e *entries) DeleteRange(first, last uint64) error {
 	m := e.store.newest()
 	if m == nil || last > m.Index {
-		e.revert(first)
+		e.revertConfiguration(first)
 	} else if end, err := e.LastIndex(); err != nil {
 		return err
 	} else if last == m.Index && last < end {

@@ -48,7 +48,7 @@ type metadata struct {
 
 func (m *metadata) id() string { return fmt.Sprintf("%d-%d", m.Term, m.Index) }
 
-func (m *metadata) raft() *raft.SnapshotMeta {
+func (m *metadata) toRaftMeta() *raft.SnapshotMeta {
 	return &raft.SnapshotMeta{
 		Version:            raft.SnapshotVersionMax,
 		ID:                 m.id(),
@@ -115,7 +115,7 @@ func openSnapshots(log *raftlog.Group, fsm FSM) (*snapshots, error) {
 	if err := s.removeStaleSpools(m.Spool); err != nil || m.Spool != "" {
 		return s, err
 	}
-	return s, s.repair(m)
+	return s, s.repairLog(m)
 }
 
 // removeStaleSpools removes spool files left behind by a crash, except for keep.
@@ -153,8 +153,8 @@ func (s *snapshots) newest() *metadata {
 	return s.latest
 }
 
-// save durably records m as the newest snapshot.
-func (s *snapshots) save(m *metadata) error {
+// saveMetadata durably records m as the newest snapshot.
+func (s *snapshots) saveMetadata(m *metadata) error {
 	b, err := json.Marshal(m)
 	if err != nil {
 		return err
@@ -168,7 +168,7 @@ func (s *snapshots) save(m *metadata) error {
 	return nil
 }
 
-// repair makes the log consistent with a received snapshot. If the log has the entry at the
+// repairLog makes the log consistent with a received snapshot. If the log has the entry at the
 // snapshot's index with the same term, all earlier entries match the sender's log too, and there is
 // nothing to do.
 //
@@ -182,7 +182,7 @@ func (s *snapshots) save(m *metadata) error {
 // The repair must happen after the metadata is saved, or the log would claim a prefix that it
 // lacks. It must also happen after the restore, or raft would be missing entries if the restore
 // failed.
-func (s *snapshots) repair(m *metadata) error {
+func (s *snapshots) repairLog(m *metadata) error {
 	var l raft.Log
 	err := s.log.GetLog(m.Index, &l)
 	switch {
@@ -212,7 +212,7 @@ func (s *snapshots) List() ([]*raft.SnapshotMeta, error) {
 	if m == nil {
 		return nil, nil
 	}
-	return []*raft.SnapshotMeta{m.raft()}, nil
+	return []*raft.SnapshotMeta{m.toRaftMeta()}, nil
 }
 
 // Open implements raft.SnapshotStore. It reads a received snapshot from its spool file. Otherwise
@@ -224,7 +224,7 @@ func (s *snapshots) Open(id string) (*raft.SnapshotMeta, io.ReadCloser, error) {
 	}
 	if m.Spool != "" {
 		rc, err := s.openSpool(m)
-		return m.raft(), rc, err
+		return m.toRaftMeta(), rc, err
 	}
 	streamer, ok := s.fsm.(Streamer)
 	if !ok {
@@ -234,7 +234,7 @@ func (s *snapshots) Open(id string) (*raft.SnapshotMeta, io.ReadCloser, error) {
 	if err != nil {
 		return nil, nil, err
 	}
-	fresh := m.raft()
+	fresh := m.toRaftMeta()
 	fresh.Size = st.Size
 	if st.Index > m.Index {
 		fresh.Index, fresh.Term = st.Index, st.Term
@@ -293,8 +293,8 @@ func (s *snapshots) openSpool(m *metadata) (io.ReadCloser, error) {
 	return &spoolReader{f: f, meta: m, copied: &s.copied}, nil
 }
 
-// release deletes the spool file of a received snapshot, now that the FSM is durable up to at.
-func (s *snapshots) release(at position) error {
+// releaseSpool deletes the spool file of a received snapshot, now that the FSM is durable up to at.
+func (s *snapshots) releaseSpool(at position) error {
 	m := s.newest()
 	if m == nil || m.Spool == "" {
 		return nil
@@ -307,10 +307,10 @@ func (s *snapshots) release(at position) error {
 		next.FSMIndex, next.FSMTerm = at.index, at.term
 	}
 	next.Spool, next.Size, next.CRC = "", 0, 0
-	if err := s.save(&next); err != nil {
+	if err := s.saveMetadata(&next); err != nil {
 		return err
 	}
-	if err := s.repair(&next); err != nil {
+	if err := s.repairLog(&next); err != nil {
 		return err
 	}
 	fs, dir := s.spoolDir()
@@ -385,12 +385,12 @@ func (k *sink) Write(p []byte) (int, error) {
 // Close durably records the snapshot as the newest one.
 func (k *sink) Close() error {
 	if k.file != nil {
-		err := k.finish()
+		err := k.syncSpool()
 		if err == nil {
-			err = k.verify()
+			err = k.verifySnapshot()
 		}
 		if err != nil {
-			return errors.Join(err, k.discard(k.meta.Spool))
+			return errors.Join(err, k.discardSpool(k.meta.Spool))
 		}
 	}
 	k.store.saving.Lock()
@@ -399,11 +399,11 @@ func (k *sink) Close() error {
 	if k.file == nil && before != nil && (before.Spool != "" || before.Index > k.meta.Index) {
 		return dberr.New(dberr.ObjectNotInPrerequisiteState, "group %d received a newer snapshot while it was taking its own", k.store.log.ID())
 	}
-	if err := k.store.save(&k.meta); err != nil {
+	if err := k.store.saveMetadata(&k.meta); err != nil {
 		return err
 	}
 	if before != nil && before.Spool != "" {
-		if err := k.discard(before.Spool); err != nil {
+		if err := k.discardSpool(before.Spool); err != nil {
 			return err
 		}
 	}
@@ -413,8 +413,8 @@ func (k *sink) Close() error {
 	return nil
 }
 
-// verify lets the FSM validate a received snapshot before the metadata refers to it.
-func (k *sink) verify() error {
+// verifySnapshot lets the FSM validate a received snapshot before the metadata refers to it.
+func (k *sink) verifySnapshot() error {
 	v, ok := k.store.fsm.(Verifier)
 	if !ok {
 		return nil
@@ -426,13 +426,13 @@ func (k *sink) verify() error {
 	return errors.Join(v.Verify(rc, k.meta.Size, k.meta.Index, k.meta.Term), rc.Close())
 }
 
-func (k *sink) discard(spool string) error {
+func (k *sink) discardSpool(spool string) error {
 	fs, dir := k.store.spoolDir()
 	return fs.Remove(fs.PathJoin(dir, spool))
 }
 
-// finish syncs and closes the spool file, which must be durable before the metadata refers to it.
-func (k *sink) finish() error {
+// syncSpool syncs and closes the spool file, which must be durable before the metadata refers to it.
+func (k *sink) syncSpool() error {
 	if err := errors.Join(k.file.Sync(), k.file.Close()); err != nil {
 		return err
 	}
@@ -458,7 +458,7 @@ func (k *sink) Cancel() error {
 	if k.file == nil {
 		return nil
 	}
-	return errors.Join(k.file.Close(), k.discard(k.meta.Spool))
+	return errors.Join(k.file.Close(), k.discardSpool(k.meta.Spool))
 }
 
 // useContext makes the next snapshot use ctx, until done is called.

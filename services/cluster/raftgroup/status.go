@@ -72,7 +72,7 @@ func (g *Group) bestSuccessor() string {
 // does this too, but calling HandOver first leaves the member running and able to respond.
 func (g *Group) HandOver(ctx context.Context) {
 	leading, _ := g.Leadership()
-	if !leading || g.failed() != nil || g.sole() || g.bestSuccessor() == "" {
+	if !leading || g.logFailure() != nil || g.isSoleVoter() || g.bestSuccessor() == "" {
 		return
 	}
 	ctx, cancel := context.WithTimeout(ctx, handOverTime)

@@ -35,7 +35,7 @@ func newTrimmer(g *Group) *trimmer {
 
 // wakeIfDue wakes the trimmer if a snapshot is due. It is called from raft's FSM goroutine.
 func (t *trimmer) wakeIfDue() {
-	if t.due() {
+	if t.isDue() {
 		select {
 		case t.wake <- struct{}{}:
 		default:
@@ -43,7 +43,7 @@ func (t *trimmer) wakeIfDue() {
 	}
 }
 
-func (t *trimmer) due() bool {
+func (t *trimmer) isDue() bool {
 	limit := t.g.cfg.SnapshotBytes
 	if limit <= 0 {
 		return false
@@ -61,14 +61,14 @@ func (t *trimmer) run() {
 		case <-t.ctx.Done():
 			return
 		}
-		if !t.due() {
+		if !t.isDue() {
 			continue
 		}
 		err := t.g.Snapshot(t.ctx)
 		// The entries that are kept for followers must not trigger the next snapshot immediately.
 		limit := t.g.cfg.SnapshotBytes
 		t.at.Store(max(limit, t.g.cfg.Log.Bytes()+limit/2))
-		if err == nil && !t.due() || t.ctx.Err() != nil {
+		if err == nil && !t.isDue() || t.ctx.Err() != nil {
 			continue
 		}
 		if err != nil {
