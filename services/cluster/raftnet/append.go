@@ -35,7 +35,7 @@ const (
 // as long as this member is the leader.
 func (t *Transport) AppendEntries(id raft.ServerID, _ raft.ServerAddress, a *raft.AppendEntriesRequest, r *raft.AppendEntriesResponse) error {
 	if isHeartbeat(a) {
-		return t.heartbeat(string(id), a, r)
+		return t.sendHeartbeat(string(id), a, r)
 	}
 	until := time.Now().Add(appendTimeout)
 	for attempt := 0; ; attempt++ {
@@ -64,22 +64,22 @@ func (t *Transport) leadsAfter(pause time.Duration, term uint64, peer string) bo
 	case <-t.ctx.Done():
 		return false
 	}
-	return t.leads(term, peer)
+	return t.isLeaderOf(term, peer)
 }
 
-// leads reports whether this member is the leader in the given term and peer belongs to the group.
-func (t *Transport) leads(term uint64, peer string) bool {
+// isLeaderOf reports whether this member is the leader in the given term and peer belongs to the group.
+func (t *Transport) isLeaderOf(term uint64, peer string) bool {
 	m := t.Member()
 	return m != nil && m.Leader() == t.net.cfg.Node && m.CurrentTerm() == term && m.Has(peer)
 }
 
 func (t *Transport) appendEntries(peer string, a *raft.AppendEntriesRequest, r *raft.AppendEntriesResponse) error {
 	for _, m := range splitAppend(t.id, a) {
-		answer, err := t.send(t.ctx, peer, m)
+		answer, err := t.sendAppend(t.ctx, peer, m)
 		if err != nil {
 			return err
 		}
-		fill(r, answer)
+		fillAppendResponse(r, answer)
 		if !answer.Success {
 			return nil
 		}
@@ -91,7 +91,7 @@ func isHeartbeat(a *raft.AppendEntriesRequest) bool {
 	return a.PrevLogEntry == 0 && a.PrevLogTerm == 0 && len(a.Entries) == 0 && a.LeaderCommitIndex == 0
 }
 
-func fill(r *raft.AppendEntriesResponse, m *wire.RaftAppended) {
+func fillAppendResponse(r *raft.AppendEntriesResponse, m *wire.RaftAppended) {
 	r.Term, r.LastLog, r.Success, r.NoRetryBackoff = m.Term, m.LastIndex, m.Success, m.NoBackoff
 }
 
@@ -127,8 +127,8 @@ func splitAppend(group uint64, a *raft.AppendEntriesRequest) []*wire.RaftAppend 
 
 func entrySize(e *raft.Log) int { return len(e.Data) + len(e.Extensions) + 48 }
 
-// send sends one append message and waits for the response.
-func (t *Transport) send(ctx context.Context, peer string, m *wire.RaftAppend) (*wire.RaftAppended, error) {
+// sendAppend sends one append message and waits for the response.
+func (t *Transport) sendAppend(ctx context.Context, peer string, m *wire.RaftAppend) (*wire.RaftAppended, error) {
 	body := m.Append(nil)
 	b, err := t.net.sendBody(ctx, peer, body)
 	if err != nil {
@@ -145,7 +145,7 @@ func (t *Transport) send(ctx context.Context, peer string, m *wire.RaftAppend) (
 	if answer.Success {
 		match = m.PrevIndex + uint64(len(m.Entries))
 	}
-	t.reached(peer, m.Term, match)
+	t.recordProgress(peer, m.Term, match)
 	return answer, nil
 }
 
@@ -195,14 +195,14 @@ func (x *transfers) init() {
 	x.open = map[transferKey]*transfer{}
 }
 
-// add appends a chunk and returns the body once it is complete.
-func (x *transfers) add(peer string, c *wire.RaftChunk) ([]byte, error) {
+// addChunk appends a chunk and returns the body once it is complete.
+func (x *transfers) addChunk(peer string, c *wire.RaftChunk) ([]byte, error) {
 	x.mu.Lock()
 	defer x.mu.Unlock()
 	now := time.Now()
 	for k, o := range x.open {
 		if now.Sub(o.at) > assembleTimeout {
-			x.drop(k)
+			x.dropTransfer(k)
 		}
 	}
 	key := transferKey{peer, c.Transfer}
@@ -215,11 +215,11 @@ func (x *transfers) add(peer string, c *wire.RaftChunk) ([]byte, error) {
 		x.open[key] = o
 	}
 	if uint64(len(o.body)) != c.Offset {
-		x.drop(key)
+		x.dropTransfer(key)
 		return nil, dberr.New(dberr.ProtocolViolation, "received a chunk at offset %d, expected offset %d", c.Offset, len(o.body))
 	}
 	if x.held+len(c.Data) > assembleBytes {
-		x.drop(key)
+		x.dropTransfer(key)
 		x.full.Add(1)
 		return nil, dberr.New(dberr.Busy, "too many large raft entries are being received at once")
 	}
@@ -228,12 +228,12 @@ func (x *transfers) add(peer string, c *wire.RaftChunk) ([]byte, error) {
 	if uint64(len(o.body)) < c.Size {
 		return nil, nil
 	}
-	x.drop(key)
+	x.dropTransfer(key)
 	return o.body, nil
 }
 
-// drop discards a transfer. The caller must hold mu.
-func (x *transfers) drop(k transferKey) {
+// dropTransfer discards a transfer. The caller must hold mu.
+func (x *transfers) dropTransfer(k transferKey) {
 	x.held -= len(x.open[k].body)
 	delete(x.open, k)
 }
@@ -243,54 +243,54 @@ func (n view) receiveChunk(ctx context.Context, peer string, body []byte) ([]byt
 	if err != nil {
 		return nil, err
 	}
-	whole, err := n.transfers.add(peer, c)
+	whole, err := n.transfers.addChunk(peer, c)
 	if err != nil {
 		return nil, err
 	}
 	if whole == nil {
 		return wire.AppendEmpty(nil), nil
 	}
-	return n.receive(ctx, peer, whole)
+	return n.handleAppend(ctx, peer, whole)
 }
 
-func (n view) receive(ctx context.Context, peer string, body []byte) ([]byte, error) {
+func (n view) handleAppend(ctx context.Context, peer string, body []byte) ([]byte, error) {
 	m, err := wire.DecodeRaftAppend(body)
 	if err != nil {
 		return nil, err
 	}
-	t, err := n.group(m.Group)
+	t, err := n.findVisibleGroup(m.Group)
 	if err != nil {
 		return (&wire.RaftAppended{Unknown: true}).Append(nil), nil
 	}
-	answer, err := t.receive(ctx, peer, m)
+	answer, err := t.receiveAppend(ctx, peer, m)
 	if err != nil {
 		return nil, err
 	}
 	return answer.Append(nil), nil
 }
 
-// receive passes entries to raft. It delivers pipelined messages in sequence order.
-func (t *Transport) receive(ctx context.Context, peer string, m *wire.RaftAppend) (*wire.RaftAppended, error) {
-	rpc := raft.RPC{Command: request(peer, m)}
+// receiveAppend passes entries to raft. It delivers pipelined messages in sequence order.
+func (t *Transport) receiveAppend(ctx context.Context, peer string, m *wire.RaftAppend) (*wire.RaftAppended, error) {
+	rpc := raft.RPC{Command: newAppendRequest(peer, m)}
 	if m.Stream == 0 {
-		return answered(t.deliver(ctx, rpc, nil))
+		return toWireAppended(t.deliverToRaft(ctx, rpc, nil))
 	}
 	s, err := t.inward.awaitSequence(ctx, t.ctx, peer, m.Stream, m.Sequence)
 	if err != nil {
 		return nil, err
 	}
 	posted := false
-	answer, err := answered(t.deliver(ctx, rpc, func() { posted = true; t.inward.passed(s) }))
+	answer, err := toWireAppended(t.deliverToRaft(ctx, rpc, func() { posted = true; t.inward.allowNext(s) }))
 	if !posted || err != nil || !answer.Success {
-		t.inward.broken(s)
+		t.inward.breakStream(s)
 	}
 	return answer, err
 }
 
-func request(peer string, m *wire.RaftAppend) *raft.AppendEntriesRequest {
+func newAppendRequest(peer string, m *wire.RaftAppend) *raft.AppendEntriesRequest {
 	a := &raft.AppendEntriesRequest{
 		//lint:ignore SA1019 raft itself still fills it beside the header
-		RPCHeader: from(peer), Term: m.Term, Leader: []byte(peer),
+		RPCHeader: headerFrom(peer), Term: m.Term, Leader: []byte(peer),
 		PrevLogEntry: m.PrevIndex, PrevLogTerm: m.PrevTerm, LeaderCommitIndex: m.Commit,
 		Entries: make([]*raft.Log, len(m.Entries)),
 	}
@@ -305,7 +305,7 @@ func request(peer string, m *wire.RaftAppend) *raft.AppendEntriesRequest {
 	return a
 }
 
-func answered(resp any, err error) (*wire.RaftAppended, error) {
+func toWireAppended(resp any, err error) (*wire.RaftAppended, error) {
 	if err != nil {
 		return nil, err
 	}
@@ -341,7 +341,7 @@ func (x *streams) awaitSequence(ctx, group context.Context, peer string, id, seq
 		s := x.by[peer]
 		if s == nil || s.id < id || s.id > id && time.Since(s.at) > appendTimeout {
 			if s != nil {
-				x.end(s)
+				x.endLocked(s)
 			}
 			s = &stream{id: id, at: time.Now(), waiting: map[uint64]chan struct{}{}}
 			x.by[peer] = s
@@ -365,10 +365,10 @@ func (x *streams) awaitSequence(ctx, group context.Context, peer string, id, seq
 		case <-wait:
 			late.Stop()
 		case <-late.C:
-			x.broken(s)
+			x.breakStream(s)
 		case <-ctx.Done():
 			late.Stop()
-			x.broken(s)
+			x.breakStream(s)
 			return nil, context.Cause(ctx)
 		case <-group.Done():
 			late.Stop()
@@ -377,8 +377,8 @@ func (x *streams) awaitSequence(ctx, group context.Context, peer string, id, seq
 	}
 }
 
-// passed allows the next message to be delivered.
-func (x *streams) passed(s *stream) {
+// allowNext allows the next message to be delivered.
+func (x *streams) allowNext(s *stream) {
 	x.mu.Lock()
 	defer x.mu.Unlock()
 	s.next++
@@ -389,15 +389,15 @@ func (x *streams) passed(s *stream) {
 	}
 }
 
-// broken ends a stream in which a message was lost or rejected.
-func (x *streams) broken(s *stream) {
+// breakStream ends a stream in which a message was lost or rejected.
+func (x *streams) breakStream(s *stream) {
 	x.mu.Lock()
 	defer x.mu.Unlock()
-	x.end(s)
+	x.endLocked(s)
 }
 
-// end ends the stream and wakes its waiters. The caller must hold mu.
-func (x *streams) end(s *stream) {
+// endLocked ends the stream and wakes its waiters. The caller must hold mu.
+func (x *streams) endLocked(s *stream) {
 	s.over = true
 	for k, wait := range s.waiting {
 		delete(s.waiting, k)

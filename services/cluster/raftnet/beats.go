@@ -44,9 +44,9 @@ type beat struct {
 	done func(*wire.RaftAppended, error) // called once, must not block
 }
 
-// heartbeat sends a heartbeat together with those of other groups. It retries a failed heartbeat
+// sendHeartbeat sends a heartbeat together with those of other groups. It retries a failed heartbeat
 // promptly, because raft's leader lease would expire before the next regular one.
-func (t *Transport) heartbeat(peer string, a *raft.AppendEntriesRequest, r *raft.AppendEntriesResponse) error {
+func (t *Transport) sendHeartbeat(peer string, a *raft.AppendEntriesRequest, r *raft.AppendEntriesResponse) error {
 	err := t.heartbeatWithin(beatEvery, peer, a, r)
 	if err != nil && t.ctx.Err() == nil && !t.net.detector.isUnresponsive(peer) {
 		err = t.heartbeatWithin(quietAfter, peer, a, r)
@@ -61,17 +61,17 @@ func (t *Transport) heartbeatWithin(every time.Duration, peer string, a *raft.Ap
 	}
 	done := make(chan result, 1)
 	b := &beat{RaftGroupHeartbeat: wire.RaftGroupHeartbeat{Group: t.id, Term: a.Term}, done: func(m *wire.RaftAppended, err error) { done <- result{m, err} }}
-	t.net.batcherFor(peer).add(b, false, every)
+	t.net.batcherFor(peer).queueHeartbeat(b, false, every)
 	select {
 	case x := <-done:
 		if x.err != nil {
 			return x.err
 		}
-		fill(r, x.m)
-		t.reached(peer, a.Term, 0)
+		fillAppendResponse(r, x.m)
+		t.recordProgress(peer, a.Term, 0)
 		return nil
 	case <-t.ctx.Done():
-		return t.gone()
+		return t.stoppingError()
 	}
 }
 
@@ -105,15 +105,15 @@ func (t *Transport) sendCommitIndex(term, index uint64) {
 		if !m.Has(peer) {
 			continue
 		}
-		t.net.batcherFor(peer).add(&beat{
+		t.net.batcherFor(peer).queueHeartbeat(&beat{
 			RaftGroupHeartbeat: wire.RaftGroupHeartbeat{Group: t.id, Term: term, PrevIndex: index, PrevTerm: term, Commit: index},
 			done:               func(*wire.RaftAppended, error) {},
 		}, true, quietAfter/2)
 	}
 }
 
-// add queues b to be sent at the next multiple of every, or with an earlier flush.
-func (l *peerBatcher) add(b *beat, idle bool, every time.Duration) {
+// queueHeartbeat queues b to be sent at the next multiple of every, or with an earlier flush.
+func (l *peerBatcher) queueHeartbeat(b *beat, idle bool, every time.Duration) {
 	l.mu.Lock()
 	defer l.mu.Unlock()
 	if idle {
@@ -142,19 +142,19 @@ func (l *peerBatcher) sendAll(bs []*beat, idle bool) {
 		n := min(len(bs), wire.MaxRaftGroups)
 		batch := bs[:n]
 		bs = bs[n:]
-		if !l.net.spawn(func() { l.send(batch, idle) }) {
-			fail(batch, dberr.New(dberr.Draining, "the network of %s is closed", l.net.cfg.Node))
+		if !l.net.spawn(func() { l.sendHeartbeats(batch, idle) }) {
+			failHeartbeats(batch, dberr.New(dberr.Draining, "the network of %s is closed", l.net.cfg.Node))
 		}
 	}
 }
 
-func fail(bs []*beat, err error) {
+func failHeartbeats(bs []*beat, err error) {
 	for _, b := range bs {
 		b.done(nil, err)
 	}
 }
 
-func (l *peerBatcher) send(bs []*beat, idle bool) {
+func (l *peerBatcher) sendHeartbeats(bs []*beat, idle bool) {
 	m := wire.RaftHeartbeats{Idle: idle, Heartbeats: make([]wire.RaftGroupHeartbeat, len(bs))}
 	for i, b := range bs {
 		m.Heartbeats[i] = b.RaftGroupHeartbeat
@@ -172,7 +172,7 @@ func (l *peerBatcher) send(bs []*beat, idle bool) {
 		err = dberr.New(dberr.ProtocolViolation, "%d answers to %d beats", len(answers), len(bs))
 	}
 	if err != nil {
-		fail(bs, err)
+		failHeartbeats(bs, err)
 		return
 	}
 	for i, b := range bs {
@@ -195,7 +195,7 @@ func (n view) receiveBeats(ctx context.Context, peer string, body []byte) ([]byt
 	var wg sync.WaitGroup
 	for i, b := range m.Heartbeats {
 		answers[i].Unknown = true
-		t, err := n.group(b.Group)
+		t, err := n.findVisibleGroup(b.Group)
 		if err != nil {
 			continue
 		}
@@ -209,7 +209,7 @@ func (n view) receiveBeats(ctx context.Context, peer string, body []byte) ([]byt
 		wg.Go(func() {
 			ctx, cancel := context.WithTimeout(ctx, idleTimeout) // a slow group must not delay the others
 			defer cancel()
-			if r, err := answered(t.deliver(ctx, raft.RPC{Command: request(peer, a)}, nil)); err == nil {
+			if r, err := toWireAppended(t.deliverToRaft(ctx, raft.RPC{Command: newAppendRequest(peer, a)}, nil)); err == nil {
 				answers[i] = *r
 			}
 		})
@@ -225,10 +225,10 @@ func (t *Transport) handleHeartbeat(peer string, a *wire.RaftAppend) *wire.RaftA
 		return nil
 	}
 	answer := make(chan raft.RPCResponse, 1)
-	(*f)(raft.RPC{Command: request(peer, a), RespChan: answer})
+	(*f)(raft.RPC{Command: newAppendRequest(peer, a), RespChan: answer})
 	select {
 	case x := <-answer:
-		r, err := answered(x.Response, x.Error)
+		r, err := toWireAppended(x.Response, x.Error)
 		if err != nil {
 			return nil
 		}
@@ -238,9 +238,9 @@ func (t *Transport) handleHeartbeat(peer string, a *wire.RaftAppend) *wire.RaftA
 	}
 }
 
-// ask queues a request for the peer's term in the group. It is sent together with the other queued
+// queueConfirmation queues a request for the peer's term in the group. It is sent together with the other queued
 // requests.
-func (l *peerBatcher) ask(group uint64, r *round) {
+func (l *peerBatcher) queueConfirmation(group uint64, r *round) {
 	l.mu.Lock()
 	defer l.mu.Unlock()
 	l.asks[group] = append(l.asks[group], r)
@@ -248,13 +248,13 @@ func (l *peerBatcher) ask(group uint64, r *round) {
 		l.asking = l.net.spawn(l.askAll)
 		if !l.asking {
 			delete(l.asks, group)
-			go r.answer(wire.RaftConfirmation{}, false)
+			go r.recordResponse(wire.RaftConfirmation{}, false)
 		}
 	}
 }
 
-// late reports whether the peer's response to a confirmation request is overdue.
-func (l *peerBatcher) late() bool {
+// isOverdue reports whether the peer's response to a confirmation request is overdue.
+func (l *peerBatcher) isOverdue() bool {
 	l.mu.Lock()
 	defer l.mu.Unlock()
 	return !l.asked.IsZero() && time.Since(l.asked) > confirmHedgeDelay
@@ -285,7 +285,7 @@ func (l *peerBatcher) askOnce(asks map[uint64][]*round) {
 	for g, rs := range asks {
 		open := false
 		for _, r := range rs {
-			open = open || !r.over()
+			open = open || !r.hasEnded()
 		}
 		if open && len(groups) < wire.MaxRaftGroups {
 			groups = append(groups, g)
@@ -307,7 +307,7 @@ func (l *peerBatcher) askOnce(asks map[uint64][]*round) {
 	for g, rs := range asks {
 		stand, ok := stands[g]
 		for _, r := range rs {
-			r.answer(stand, ok)
+			r.recordResponse(stand, ok)
 		}
 	}
 }

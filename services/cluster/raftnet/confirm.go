@@ -74,7 +74,7 @@ func (t *Transport) Confirm(ctx context.Context) (term, index uint64, err error)
 			if !x.flying {
 				x.next = nil
 				x.mu.Unlock()
-				return 0, 0, t.gone()
+				return 0, 0, t.stoppingError()
 			}
 		}
 	}
@@ -104,20 +104,20 @@ func (t *Transport) confirmAll() {
 		t.rounds.mu.Unlock()
 		t.net.cfg.Metrics.rounds.Inc()
 		t.net.cfg.Metrics.readers.Add(float64(readers))
-		t.confirm(r)
+		t.runConfirmRound(r)
 		late := time.AfterFunc(confirmHedgeDelay, r.askSpare)
 		select {
 		case <-r.done:
-			t.advance(r)
+			t.advanceCommitIndex(r)
 		case <-t.ctx.Done():
-			r.end(t.gone())
+			r.end(t.stoppingError())
 		}
 		late.Stop()
 	}
 }
 
-// confirm asks the voters. No reader may join r once it has started.
-func (t *Transport) confirm(r *round) {
+// runConfirmRound asks the voters. No reader may join r once it has started.
+func (t *Transport) runConfirmRound(r *round) {
 	m := t.Member()
 	if m == nil {
 		r.end(raft.ErrNotLeader)
@@ -127,7 +127,7 @@ func (t *Transport) confirm(r *round) {
 		r.mu.Lock()
 		r.term, r.leader, r.missing, r.open = m.CurrentTerm(), leader, 1, 1
 		r.mu.Unlock()
-		r.ask([]string{leader})
+		r.askVoters([]string{leader})
 		return
 	}
 	voters := t.net.orderVoters(m.Voters())
@@ -147,7 +147,7 @@ func (t *Transport) confirm(r *round) {
 		r.end(nil)
 		return
 	}
-	r.ask(voters[:n])
+	r.askVoters(voters[:n])
 }
 
 // orderVoters returns the voters in the order in which this process asks them. All groups of a process
@@ -163,7 +163,7 @@ func (n *Network) voterRank(voter string) int {
 	switch {
 	case voter == n.cfg.Node:
 		return 3 // this node does not need to ask itself
-	case n.batcherFor(voter).late():
+	case n.batcherFor(voter).isOverdue():
 		return 2
 	case voter < n.cfg.Node:
 		return 1
@@ -171,9 +171,9 @@ func (n *Network) voterRank(voter string) int {
 	return 0
 }
 
-func (r *round) ask(voters []string) {
+func (r *round) askVoters(voters []string) {
 	for _, v := range voters {
-		r.group.net.batcherFor(v).ask(r.group.id, r)
+		r.group.net.batcherFor(v).queueConfirmation(r.group.id, r)
 	}
 }
 
@@ -183,11 +183,11 @@ func (r *round) askSpare() {
 	spare := r.spare
 	r.spare = nil
 	r.mu.Unlock()
-	r.ask(spare)
+	r.askVoters(spare)
 }
 
-// answer counts a voter's response. The argument ok is false if the voter did not respond.
-func (r *round) answer(s wire.RaftConfirmation, ok bool) {
+// recordResponse counts a voter's response. The argument ok is false if the voter did not respond.
+func (r *round) recordResponse(s wire.RaftConfirmation, ok bool) {
 	r.mu.Lock()
 	r.open--
 	if ok && s.Term == r.term && (s.Committed > 0 || r.leader == "") {
@@ -210,7 +210,7 @@ func (r *round) answer(s wire.RaftConfirmation, ok bool) {
 	}
 }
 
-func (r *round) over() bool {
+func (r *round) hasEnded() bool {
 	r.mu.Lock()
 	defer r.mu.Unlock()
 	return r.ended
@@ -225,9 +225,9 @@ func (r *round) end(err error) {
 	}
 }
 
-// advance passes the commit index that a follower learned in a round to its raft, as the next
+// advanceCommitIndex passes the commit index that a follower learned in a round to its raft, as the next
 // append would. Readers are waiting for those entries to be applied.
-func (t *Transport) advance(r *round) {
+func (t *Transport) advanceCommitIndex(r *round) {
 	if r.err != nil || r.index == 0 {
 		return
 	}
@@ -246,8 +246,8 @@ func (t *Transport) Stored(last uint64) {
 	if r == nil || last < r.index || !t.ahead.CompareAndSwap(r, nil) || t.Member().Committed() >= r.index {
 		return
 	}
-	t.post(&raft.AppendEntriesRequest{
-		RPCHeader: from(r.leader), Term: r.term, PrevLogEntry: r.index, PrevLogTerm: r.term, LeaderCommitIndex: r.index,
+	t.postToRaft(&raft.AppendEntriesRequest{
+		RPCHeader: headerFrom(r.leader), Term: r.term, PrevLogEntry: r.index, PrevLogTerm: r.term, LeaderCommitIndex: r.index,
 	})
 }
 
@@ -270,22 +270,22 @@ func (n view) reportTerms(peer string, body []byte) ([]byte, error) {
 	}
 	answer := make([]wire.RaftConfirmation, len(groups))
 	for i, g := range groups {
-		t, err := n.group(g)
+		t, err := n.findVisibleGroup(g)
 		if err != nil || t.Member() == nil {
 			continue
 		}
 		m := t.Member()
 		answer[i].Term = m.CurrentTerm()
-		if m.IsLeader() && n.quorum(m.Voters(), peer) {
+		if m.IsLeader() && n.formsQuorumWith(m.Voters(), peer) {
 			answer[i].Committed = m.Committed()
 		}
 	}
 	return wire.AppendRaftConfirmations(nil, answer), nil
 }
 
-// quorum reports whether this process and peer form a quorum, as two of at most three voters. A
+// formsQuorumWith reports whether this process and peer form a quorum, as two of at most three voters. A
 // sole voter with a learner does not qualify, because it acknowledges writes before raft counts
 // them as committed.
-func (n *Network) quorum(voters []string, peer string) bool {
+func (n *Network) formsQuorumWith(voters []string, peer string) bool {
 	return len(voters) <= 3 && slices.Contains(voters, peer) && slices.Contains(voters, n.cfg.Node)
 }

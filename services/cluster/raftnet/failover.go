@@ -72,8 +72,8 @@ type report struct {
 	groups map[uint64]logPosition
 }
 
-// has reports whether the report is still current and lists the group as leaderless.
-func (r report) has(group uint64, now time.Time) bool {
+// listsGroup reports whether the report is still current and lists the group as leaderless.
+func (r report) listsGroup(group uint64, now time.Time) bool {
 	_, ok := r.groups[group]
 	return ok && now.Sub(r.at) <= reportLasts
 }
@@ -131,8 +131,8 @@ func (d *detector) triggerTick() {
 	}
 }
 
-// receive records a peer's report.
-func (d *detector) receive(peer string, body []byte) ([]byte, error) {
+// receiveReport records a peer's report.
+func (d *detector) receiveReport(peer string, body []byte) ([]byte, error) {
 	m, err := wire.DecodeRaftOrphans(body)
 	if err != nil {
 		return nil, err
@@ -177,7 +177,7 @@ func (d *detector) tick(now time.Time) {
 	silent, reports := maps.Clone(d.silent), maps.Clone(d.reports)
 	d.mu.Unlock()
 	here := map[uint64]bool{}
-	for _, t := range d.net.all() {
+	for _, t := range d.net.allGroups() {
 		here[t.id] = true
 		d.checkGroup(t, now, silent, reports)
 	}
@@ -187,7 +187,7 @@ func (d *detector) tick(now time.Time) {
 			d.changed = true
 		}
 	}
-	d.report(now, silent)
+	d.reportLeaderless(now, silent)
 }
 
 // checkGroup checks one group, and campaigns or steps down if necessary.
@@ -228,7 +228,7 @@ func (d *detector) checkGroup(t *Transport, now time.Time, silent map[string]tim
 		}
 		o.peer = append(o.peer, v)
 		r := reports[v]
-		if !r.has(t.id, now) {
+		if !r.listsGroup(t.id, now) {
 			continue
 		}
 		p := r.groups[t.id]
@@ -237,7 +237,7 @@ func (d *detector) checkGroup(t *Transport, now time.Time, silent map[string]tim
 			ahead++
 		}
 	}
-	contact := later(later(m.LastContact(), d.resumed), later(o.since, time.Unix(0, t.since.Load())))
+	contact := laterTime(laterTime(m.LastContact(), d.resumed), laterTime(o.since, time.Unix(0, t.since.Load())))
 	switch {
 	case agree <= len(voters)/2 || !slices.Contains(voters, d.net.cfg.Node):
 		o.due = time.Time{}
@@ -272,7 +272,7 @@ func (d *detector) checkGroup(t *Transport, now time.Time, silent map[string]tim
 // restarted.
 func (d *detector) contactLostFollowers(t *Transport, m Member, now time.Time, reports map[string]report) {
 	for v, r := range reports {
-		if !r.has(t.id, now) || !m.Has(v) {
+		if !r.listsGroup(t.id, now) || !m.Has(v) {
 			continue
 		}
 		t.Announce()
@@ -299,7 +299,7 @@ func (d *detector) lostQuorum(m Member, now time.Time, silent map[string]time.Ti
 	voters := m.Voters()
 	heard := len(voters)
 	for _, v := range voters {
-		if since, ok := silent[v]; ok && now.Sub(later(since, d.resumed)) >= cutOff {
+		if since, ok := silent[v]; ok && now.Sub(laterTime(since, d.resumed)) >= cutOff {
 			heard--
 		}
 	}
@@ -324,20 +324,20 @@ func (d *detector) isLeaderless(group uint64, m Member, now time.Time, silent ma
 	r := reports[leader]
 	// Ignore a delayed report from before the leader's election. Such a report shows a log without
 	// an entry of the current term.
-	denies := r.has(group, now) && r.at.After(m.LastContact()) && r.groups[group].term >= m.CurrentTerm()
-	return denies || ok && now.Sub(later(since, d.resumed)) >= beatSilence
+	denies := r.listsGroup(group, now) && r.at.After(m.LastContact()) && r.groups[group].term >= m.CurrentTerm()
+	return denies || ok && now.Sub(laterTime(since, d.resumed)) >= beatSilence
 }
 
-func later(a, b time.Time) time.Time {
+func laterTime(a, b time.Time) time.Time {
 	if a.Before(b) {
 		return b
 	}
 	return a
 }
 
-// report sends the leaderless groups to the other voters whenever the list changes, and repeats it
+// reportLeaderless sends the leaderless groups to the other voters whenever the list changes, and repeats it
 // periodically. A peer gets an empty report when there is nothing left to report.
-func (d *detector) report(now time.Time, silent map[string]time.Time) {
+func (d *detector) reportLeaderless(now time.Time, silent map[string]time.Time) {
 	groups := map[string][]wire.RaftOrphan{}
 	for id, o := range d.orphans {
 		for _, p := range o.peer {
@@ -349,19 +349,19 @@ func (d *detector) report(now time.Time, silent map[string]time.Time) {
 	for p := range d.told {
 		if groups[p] == nil {
 			delete(d.told, p)
-			d.send(p, nil)
+			d.sendReport(p, nil)
 		}
 	}
 	for p, os := range groups {
 		if d.changed || now.Sub(d.told[p]) >= reportEvery {
 			d.told[p] = now
-			d.send(p, os[:min(len(os), wire.MaxRaftGroups)])
+			d.sendReport(p, os[:min(len(os), wire.MaxRaftGroups)])
 		}
 	}
 	d.changed = false
 }
 
-func (d *detector) send(peer string, os []wire.RaftOrphan) {
+func (d *detector) sendReport(peer string, os []wire.RaftOrphan) {
 	body := (&wire.RaftOrphans{Groups: os}).Append(nil)
 	d.net.spawn(func() {
 		// Ignore the error, because reports are repeated.

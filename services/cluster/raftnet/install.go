@@ -75,10 +75,10 @@ func (o *offer) read(p []byte) (int, error) {
 	return io.ReadFull(o.data, p)
 }
 
-// alive handles a keepalive from the follower. During the transfer, only data counts as progress.
+// handleKeepalive handles a keepalive from the follower. During the transfer, only data counts as progress.
 // After the transfer, the leader may stop waiting, and the follower continues the restore
 // regardless.
-func (o *offer) alive([]byte) error {
+func (o *offer) handleKeepalive([]byte) error {
 	o.speaks.Store(true)
 	if !o.sent.Load() {
 		return nil
@@ -86,16 +86,16 @@ func (o *offer) alive([]byte) error {
 	if o.over() {
 		return dberr.New(dberr.NotLeader, "group %d has another leader, or %s has left it", o.group, o.peer)
 	}
-	o.watch.progress(stallTimeout)
+	o.watch.resetTimeout(stallTimeout)
 	return nil
 }
 
-// end is called when the follower has fetched the whole snapshot.
-func (o *offer) end(size uint64) {
+// finishTransfer is called when the follower has fetched the whole snapshot.
+func (o *offer) finishTransfer(size uint64) {
 	if o.speaks.Load() {
-		o.watch.progress(stallTimeout)
+		o.watch.resetTimeout(stallTimeout)
 	} else {
-		o.watch.progress(muteTimeout(size))
+		o.watch.resetTimeout(muteTimeout(size))
 	}
 	o.sent.Store(true)
 }
@@ -106,23 +106,23 @@ func (t *Transport) InstallSnapshot(id raft.ServerID, _ raft.ServerAddress, a *r
 	if n.cfg.Peers == nil {
 		return dberr.New(dberr.CannotConnectNow, "%s has no peers", n.cfg.Node)
 	}
-	ctx, watch := watched(t.ctx, acceptTimeout)
+	ctx, watch := withWatchdog(t.ctx, acceptTimeout)
 	defer watch.stop()
 	o := &offer{group: t.id, peer: string(id), data: data, watch: watch}
-	o.over = func() bool { return t.Member() != nil && !t.leads(a.Term, o.peer) }
+	o.over = func() bool { return t.Member() != nil && !t.isLeaderOf(a.Term, o.peer) }
 	number := n.offers.number.Add(1)
 	n.offers.mu.Lock()
 	n.offers.open[number] = o
 	n.offers.mu.Unlock()
-	defer n.withdraw(number)
+	defer n.withdrawOffer(number)
 	m := wire.RaftInstall{
 		Group: t.id, Term: a.Term, Offer: number, Version: int64(a.SnapshotVersion), LastIndex: a.LastLogIndex, LastTerm: a.LastLogTerm,
 		Configuration: a.Configuration, ConfigurationIndex: a.ConfigurationIndex, Size: a.Size,
 	}
 	var b []byte
 	var err error
-	for until := time.Now().Add(stallTimeout); ; watch.progress(acceptTimeout) {
-		b, err = n.cfg.Peers.Conn(o.peer).Call(ctx, wire.RaftOffer, m.Append(nil), o.alive)
+	for until := time.Now().Add(stallTimeout); ; watch.resetTimeout(acceptTimeout) {
+		b, err = n.cfg.Peers.Conn(o.peer).Call(ctx, wire.RaftOffer, m.Append(nil), o.handleKeepalive)
 		// Retry here if the follower is busy, because raft would back off for a long time. The open
 		// snapshot holds disk space meanwhile, so do not wait for an unreachable follower.
 		if dberr.CodeOf(err) != dberr.Busy || time.Now().After(until) || !t.leadsAfter(offerAgain, a.Term, o.peer) {
@@ -141,12 +141,12 @@ func (t *Transport) InstallSnapshot(id raft.ServerID, _ raft.ServerAddress, a *r
 	if v.Granted {
 		match = a.LastLogIndex
 	}
-	t.reached(o.peer, a.Term, match)
+	t.recordProgress(o.peer, a.Term, match)
 	return nil
 }
 
-// withdraw ends an offer, after which its data is no longer read.
-func (n *Network) withdraw(number uint64) {
+// withdrawOffer ends an offer, after which its data is no longer read.
+func (n *Network) withdrawOffer(number uint64) {
 	n.offers.mu.Lock()
 	o := n.offers.open[number]
 	delete(n.offers.open, number)
@@ -156,8 +156,8 @@ func (n *Network) withdraw(number uint64) {
 	o.mu.Unlock()
 }
 
-// fetch streams an offered snapshot to the follower. Each offer can be fetched only once.
-func (n *Network) fetch(ctx context.Context, peer string, body []byte, part func([]byte) error) ([]byte, error) {
+// serveFetch streams an offered snapshot to the follower. Each offer can be fetched only once.
+func (n *Network) serveFetch(ctx context.Context, peer string, body []byte, part func([]byte) error) ([]byte, error) {
 	us, err := wire.DecodeRaftNumbers(body)
 	if err != nil {
 		return nil, err
@@ -171,7 +171,7 @@ func (n *Network) fetch(ctx context.Context, peer string, body []byte, part func
 	if o == nil || o.group != us[0] || o.peer != peer || !o.taken.CompareAndSwap(false, true) {
 		return nil, dberr.New(dberr.SnapshotTooOld, "no snapshot %d of group %d is offered to %s", us[1], us[0], peer)
 	}
-	o.watch.progress(stallTimeout)
+	o.watch.resetTimeout(stallTimeout)
 	f := wire.RaftFetched{}
 	buf := make([]byte, pieceBytes)
 	var msg []byte
@@ -185,11 +185,11 @@ func (n *Network) fetch(ctx context.Context, peer string, body []byte, part func
 			}
 			f.Size += uint64(k)
 			n.cfg.Metrics.snapshotSent.Add(float64(k))
-			o.watch.progress(stallTimeout)
+			o.watch.resetTimeout(stallTimeout)
 		}
 		switch {
 		case err == io.EOF || err == io.ErrUnexpectedEOF:
-			o.end(f.Size)
+			o.finishTransfer(f.Size)
 			return f.Append(nil), nil
 		case err != nil:
 			return nil, err
@@ -201,14 +201,14 @@ func (n *Network) fetch(ctx context.Context, peer string, body []byte, part func
 	}
 }
 
-// install accepts an offer. It fetches the snapshot while raft stores it, and sends empty response
+// handleInstall accepts an offer. It fetches the snapshot while raft stores it, and sends empty response
 // parts as keepalives until raft is done.
-func (n view) install(ctx context.Context, peer string, body []byte, part func([]byte) error) ([]byte, error) {
+func (n view) handleInstall(ctx context.Context, peer string, body []byte, part func([]byte) error) ([]byte, error) {
 	m, err := wire.DecodeRaftInstall(body)
 	if err != nil {
 		return nil, err
 	}
-	t, err := n.group(m.Group)
+	t, err := n.findVisibleGroup(m.Group)
 	if err != nil {
 		return nil, err
 	}
@@ -235,15 +235,15 @@ func (n view) install(ctx context.Context, peer string, body []byte, part func([
 			<-n.incoming
 		}
 	}()
-	ctx, watch := watched(ctx, stallTimeout)
+	ctx, watch := withWatchdog(ctx, stallTimeout)
 	defer watch.stop()
 	r, w := io.Pipe()
 	fetched := make(chan struct{})
 	if !n.spawn(func() {
 		defer close(fetched)
-		w.CloseWithError(n.pull(ctx, watch, peer, m, w))
+		w.CloseWithError(n.pullSnapshot(ctx, watch, peer, m, w))
 	}) {
-		return nil, t.gone()
+		return nil, t.stoppingError()
 	}
 	defer func() { <-fetched }()
 	defer r.CloseWithError(io.ErrClosedPipe)
@@ -251,14 +251,14 @@ func (n view) install(ctx context.Context, peer string, body []byte, part func([
 	taken = n.spawn(func() {
 		defer func() { <-n.incoming }()
 		// Raft may keep restoring long after the leader has stopped waiting.
-		resp, err := t.deliver(t.ctx, raft.RPC{Reader: r, Command: &raft.InstallSnapshotRequest{
-			RPCHeader: from(peer), SnapshotVersion: raft.SnapshotVersion(m.Version), Term: m.Term, Leader: []byte(peer),
+		resp, err := t.deliverToRaft(t.ctx, raft.RPC{Reader: r, Command: &raft.InstallSnapshotRequest{
+			RPCHeader: headerFrom(peer), SnapshotVersion: raft.SnapshotVersion(m.Version), Term: m.Term, Leader: []byte(peer),
 			LastLogIndex: m.LastIndex, LastLogTerm: m.LastTerm, Configuration: m.Configuration, ConfigurationIndex: m.ConfigurationIndex, Size: m.Size,
 		}}, nil)
 		answers <- raft.RPCResponse{Response: resp, Error: err}
 	})
 	if !taken {
-		return nil, t.gone()
+		return nil, t.stoppingError()
 	}
 	a, err := awaitInstall(ctx, answers, part)
 	if err != nil {
@@ -289,8 +289,8 @@ func awaitInstall(ctx context.Context, answers <-chan raft.RPCResponse, part fun
 	}
 }
 
-// pull fetches a snapshot into w. It returns io.EOF only if the snapshot arrived completely.
-func (n *Network) pull(ctx context.Context, watch *watchdog, peer string, m *wire.RaftInstall, w io.Writer) error {
+// pullSnapshot fetches a snapshot into w. It returns io.EOF only if the snapshot arrived completely.
+func (n *Network) pullSnapshot(ctx context.Context, watch *watchdog, peer string, m *wire.RaftInstall, w io.Writer) error {
 	var size, crc uint64
 	b, err := n.cfg.Peers.Conn(peer).Call(ctx, wire.RaftFetch, wire.AppendRaftNumbers(nil, []uint64{m.Group, m.Offer}), func(p []byte) error {
 		piece, err := wire.DecodeRaftPiece(p)
@@ -306,7 +306,7 @@ func (n *Network) pull(ctx context.Context, watch *watchdog, peer string, m *wir
 		if _, err := w.Write(piece.Data); err != nil {
 			return err
 		}
-		watch.progress(stallTimeout)
+		watch.resetTimeout(stallTimeout)
 		return nil
 	})
 	if err != nil {
@@ -319,7 +319,7 @@ func (n *Network) pull(ctx context.Context, watch *watchdog, peer string, m *wir
 	if f.Size != size || size != uint64(m.Size) || f.CRC != crc {
 		return dberr.New(dberr.DataCorrupted, "a snapshot of group %d is incomplete or corrupt: received %d of %d bytes", m.Group, size, m.Size)
 	}
-	watch.progress(restoreTimeout(size))
+	watch.resetTimeout(restoreTimeout(size))
 	return io.EOF
 }
 
@@ -330,14 +330,14 @@ type watchdog struct {
 	timer  *time.Timer
 }
 
-func watched(parent context.Context, d time.Duration) (context.Context, *watchdog) {
+func withWatchdog(parent context.Context, d time.Duration) (context.Context, *watchdog) {
 	w := &watchdog{}
 	w.ctx, w.cancel = context.WithCancelCause(parent)
 	w.timer = time.AfterFunc(d, func() { w.cancel(dberr.New(dberr.ConnectionFailure, "the snapshot transfer stalled")) })
 	return w.ctx, w
 }
 
-func (w *watchdog) progress(d time.Duration) { w.timer.Reset(d) }
+func (w *watchdog) resetTimeout(d time.Duration) { w.timer.Reset(d) }
 
 func (w *watchdog) stop() {
 	w.timer.Stop()

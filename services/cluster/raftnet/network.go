@@ -82,7 +82,7 @@ func New(cfg Config) *Network {
 // Queues registers metrics for the network's queues.
 func (n *Network) Queues(r prometheus.Registerer) {
 	telemetry.Queue(r, "raft_requests", func() (waiting int64) {
-		for _, t := range n.all() {
+		for _, t := range n.allGroups() {
 			waiting += int64(len(t.rpcs))
 		}
 		return waiting
@@ -123,7 +123,7 @@ func (n *Network) Group(id uint64, room func(size int64) error) (*Transport, err
 	return t, nil
 }
 
-func (n *Network) group(id uint64) (*Transport, error) {
+func (n *Network) findGroup(id uint64) (*Transport, error) {
 	n.mu.RLock()
 	defer n.mu.RUnlock()
 	if t := n.groups[id]; t != nil {
@@ -132,8 +132,8 @@ func (n *Network) group(id uint64) (*Transport, error) {
 	return nil, dberr.New(dberr.ShardMoved, "raft group %d is not at %s", id, n.cfg.Node)
 }
 
-// all returns the transports of the groups that are currently on this network.
-func (n *Network) all() []*Transport {
+// allGroups returns the transports of the groups that are currently on this network.
+func (n *Network) allGroups() []*Transport {
 	n.mu.RLock()
 	defer n.mu.RUnlock()
 	ts := make([]*Transport, 0, len(n.groups))
@@ -203,21 +203,21 @@ type view struct {
 	metadata bool
 }
 
-func (n view) group(id uint64) (*Transport, error) {
+func (n view) findVisibleGroup(id uint64) (*Transport, error) {
 	if id == Metadata && !n.metadata {
 		return nil, dberr.New(dberr.InsufficientPrivilege, "only membership processes may send raft messages for the metadata group")
 	}
-	return n.Network.group(id)
+	return n.Network.findGroup(id)
 }
 
 func (n view) handle(ctx context.Context, peer string, m wire.Method, body []byte, part func([]byte) error) ([]byte, error) {
 	switch m {
 	case wire.RaftSend:
-		return n.receive(ctx, peer, body)
+		return n.handleAppend(ctx, peer, body)
 	case wire.RaftSendChunk:
 		return n.receiveChunk(ctx, peer, body)
 	case wire.RaftRequestVote, wire.RaftRequestPreVote:
-		return n.vote(ctx, peer, m == wire.RaftRequestPreVote, body)
+		return n.handleVote(ctx, peer, m == wire.RaftRequestPreVote, body)
 	case wire.RaftTimeoutNow:
 		return n.timeoutNow(ctx, peer, body)
 	case wire.RaftHeartbeat:
@@ -225,11 +225,11 @@ func (n view) handle(ctx context.Context, peer string, m wire.Method, body []byt
 	case wire.RaftConfirm:
 		return n.reportTerms(peer, body)
 	case wire.RaftOffer:
-		return n.install(ctx, peer, body, part)
+		return n.handleInstall(ctx, peer, body, part)
 	case wire.RaftFetch:
-		return n.fetch(ctx, peer, body, part)
+		return n.serveFetch(ctx, peer, body, part)
 	case wire.RaftReport:
-		return n.detector.receive(peer, body)
+		return n.detector.receiveReport(peer, body)
 	}
 	return nil, dberr.New(dberr.ProtocolViolation, "method %d is not a raft method", m)
 }

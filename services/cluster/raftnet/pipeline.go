@@ -79,9 +79,9 @@ func (t *Transport) AppendEntriesPipeline(id raft.ServerID, _ raft.ServerAddress
 		order: make(chan *appending, 2*maxFlying), ready: make(chan raft.AppendFuture, 2*maxFlying), freed: make(chan struct{}, 1),
 	}
 	p.ctx, p.cancel = context.WithCancel(t.ctx)
-	if !t.net.spawn(p.deliver) {
+	if !t.net.spawn(p.deliverResponses) {
 		p.cancel()
-		return nil, t.gone()
+		return nil, t.stoppingError()
 	}
 	return p, nil
 }
@@ -93,10 +93,10 @@ func (p *pipeline) AppendEntries(a *raft.AppendEntriesRequest, r *raft.AppendEnt
 	for _, e := range a.Entries {
 		size += entrySize(e)
 	}
-	if size == 0 && p.idle() {
+	if size == 0 && p.isIdle() {
 		return f, p.idleBeat(f)
 	}
-	first, err := p.admit(size)
+	first, err := p.acquireCapacity(size)
 	if err != nil {
 		return nil, err
 	}
@@ -111,17 +111,17 @@ func (p *pipeline) AppendEntries(a *raft.AppendEntriesRequest, r *raft.AppendEnt
 	select {
 	case p.order <- f:
 	case <-p.ctx.Done():
-		p.free(size)
+		p.releaseCapacity(size)
 		return nil, raft.ErrPipelineShutdown
 	}
-	if !p.t.net.spawn(func() { p.send(f, pieces, size) }) {
-		p.free(size)
+	if !p.t.net.spawn(func() { p.sendPieces(f, pieces, size) }) {
+		p.releaseCapacity(size)
 		return nil, raft.ErrPipelineShutdown
 	}
 	return f, nil
 }
 
-func (p *pipeline) idle() bool {
+func (p *pipeline) isIdle() bool {
 	p.mu.Lock()
 	defer p.mu.Unlock()
 	return p.flying == 0
@@ -138,12 +138,12 @@ func (p *pipeline) idleBeat(f *appending) error {
 		RaftGroupHeartbeat: wire.RaftGroupHeartbeat{Group: p.t.id, Term: a.Term, PrevIndex: a.PrevLogEntry, PrevTerm: a.PrevLogTerm, Commit: min(a.LeaderCommitIndex, a.PrevLogEntry)},
 		done: func(m *wire.RaftAppended, err error) {
 			if err == nil {
-				fill(f.resp, m)
+				fillAppendResponse(f.resp, m)
 				match := uint64(0)
 				if m.Success {
 					match = a.PrevLogEntry
 				}
-				p.t.reached(p.peer, a.Term, match)
+				p.t.recordProgress(p.peer, a.Term, match)
 			}
 			f.err = err
 			close(f.done)
@@ -153,13 +153,13 @@ func (p *pipeline) idleBeat(f *appending) error {
 			}
 		},
 	}
-	p.t.net.batcherFor(p.peer).add(b, true, beatEvery)
+	p.t.net.batcherFor(p.peer).queueHeartbeat(b, true, beatEvery)
 	return nil
 }
 
-// admit waits until the pipeline has capacity. The result first is true if no other message is in
+// acquireCapacity waits until the pipeline has capacity. The result first is true if no other message is in
 // flight.
-func (p *pipeline) admit(size int) (first bool, err error) {
+func (p *pipeline) acquireCapacity(size int) (first bool, err error) {
 	for {
 		p.mu.Lock()
 		if p.flying == 0 || p.flying < maxFlying && p.bytes+size <= maxFlyingBytes {
@@ -179,7 +179,7 @@ func (p *pipeline) admit(size int) (first bool, err error) {
 	}
 }
 
-func (p *pipeline) free(size int) {
+func (p *pipeline) releaseCapacity(size int) {
 	p.mu.Lock()
 	p.flying--
 	p.bytes -= size
@@ -191,11 +191,11 @@ func (p *pipeline) free(size int) {
 	}
 }
 
-func (p *pipeline) send(f *appending, pieces []*wire.RaftAppend, size int) {
+func (p *pipeline) sendPieces(f *appending, pieces []*wire.RaftAppend, size int) {
 	defer close(f.done)
-	defer p.free(size)
+	defer p.releaseCapacity(size)
 	for _, m := range pieces {
-		answer, err := p.t.send(p.ctx, p.peer, m)
+		answer, err := p.t.sendAppend(p.ctx, p.peer, m)
 		if err != nil || !answer.Success {
 			p.broken.Store(true)
 		}
@@ -204,16 +204,16 @@ func (p *pipeline) send(f *appending, pieces []*wire.RaftAppend, size int) {
 			f.err = dberr.Wrap(err, dberr.ConnectionFailure, "append to %s", p.peer)
 			return
 		}
-		fill(f.resp, answer)
+		fillAppendResponse(f.resp, answer)
 		if !answer.Success {
 			return
 		}
 	}
 }
 
-// deliver passes responses to raft in order. It stops after the first failure, because raft
+// deliverResponses passes responses to raft in order. It stops after the first failure, because raft
 // abandons the pipeline then.
-func (p *pipeline) deliver() {
+func (p *pipeline) deliverResponses() {
 	for {
 		select {
 		case f := <-p.order:
@@ -243,10 +243,10 @@ func (p *pipeline) Consumer() <-chan raft.AppendFuture { return p.ready }
 // Close implements raft.AppendPipeline. It triggers a resend if entries may have been lost, because
 // raft would resend them only with the next entries or after a long timeout.
 func (p *pipeline) Close() error {
-	lost := p.broken.Load() || !p.idle()
+	lost := p.broken.Load() || !p.isIdle()
 	p.cancel()
 	if lost {
-		p.t.resend()
+		p.t.triggerResend()
 	}
 	return nil
 }
@@ -255,9 +255,9 @@ func (p *pipeline) Close() error {
 // and a follower may break many pipelines in a row.
 const resendAfter = 20 * time.Millisecond
 
-// resend makes raft send the entries that followers are missing. Calls within resendAfter are
+// triggerResend makes raft send the entries that followers are missing. Calls within resendAfter are
 // combined.
-func (t *Transport) resend() {
+func (t *Transport) triggerResend() {
 	m := t.Member()
 	if m == nil || t.resending.Swap(true) {
 		return

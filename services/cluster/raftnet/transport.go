@@ -133,9 +133,9 @@ func (t *Transport) Progress(term uint64) map[string]Progress {
 	return out
 }
 
-// reached records a follower's response in term. The argument match is 0 if the response confirmed
+// recordProgress records a follower's response in term. The argument match is 0 if the response confirmed
 // no index.
-func (t *Transport) reached(peer string, term, match uint64) {
+func (t *Transport) recordProgress(peer string, term, match uint64) {
 	t.mu.Lock()
 	defer t.mu.Unlock()
 	p := t.progress[peer]
@@ -149,21 +149,21 @@ func (t *Transport) reached(peer string, term, match uint64) {
 // Campaign starts an election immediately, without a pre-vote and even if other members still have
 // a leader. It does nothing if raft's queue is full.
 func (t *Transport) Campaign() {
-	t.post(&raft.TimeoutNowRequest{RPCHeader: raft.RPCHeader{ProtocolVersion: raft.ProtocolVersionMax}})
+	t.postToRaft(&raft.TimeoutNowRequest{RPCHeader: raft.RPCHeader{ProtocolVersion: raft.ProtocolVersionMax}})
 }
 
 // stepDown moves this member to the next term, as a follower with no known leader.
 func (t *Transport) stepDown() {
 	own := t.net.cfg.Node
-	t.post(&raft.RequestVoteRequest{
+	t.postToRaft(&raft.RequestVoteRequest{
 		//lint:ignore SA1019 raft itself still fills it beside the header
-		RPCHeader: from(own), Candidate: []byte(own), Term: t.Member().CurrentTerm() + 1, LeadershipTransfer: true,
+		RPCHeader: headerFrom(own), Candidate: []byte(own), Term: t.Member().CurrentTerm() + 1, LeadershipTransfer: true,
 	})
 }
 
-// post passes a message to raft without waiting for a response. It drops the message if raft's
+// postToRaft passes a message to raft without waiting for a response. It drops the message if raft's
 // queue is full.
-func (t *Transport) post(cmd any) {
+func (t *Transport) postToRaft(cmd any) {
 	select {
 	case t.rpcs <- raft.RPC{Command: cmd, RespChan: make(chan raft.RPCResponse, 1)}:
 	default:
@@ -187,7 +187,7 @@ func (t *Transport) SetHeartbeatHandler(f func(raft.RPC)) { t.beat.Store(&f) }
 
 // RequestVote implements raft.Transport.
 func (t *Transport) RequestVote(id raft.ServerID, _ raft.ServerAddress, a *raft.RequestVoteRequest, r *raft.RequestVoteResponse) error {
-	v, err := t.ask(id, wire.RaftRequestVote, &wire.RaftVote{
+	v, err := t.sendVoteRequest(id, wire.RaftRequestVote, &wire.RaftVote{
 		Group: t.id, Term: a.Term, LastIndex: a.LastLogIndex, LastTerm: a.LastLogTerm, Handover: a.LeadershipTransfer,
 	})
 	if err == nil {
@@ -198,14 +198,14 @@ func (t *Transport) RequestVote(id raft.ServerID, _ raft.ServerAddress, a *raft.
 
 // RequestPreVote implements raft.WithPreVote.
 func (t *Transport) RequestPreVote(id raft.ServerID, _ raft.ServerAddress, a *raft.RequestPreVoteRequest, r *raft.RequestPreVoteResponse) error {
-	v, err := t.ask(id, wire.RaftRequestPreVote, &wire.RaftVote{Group: t.id, Term: a.Term, LastIndex: a.LastLogIndex, LastTerm: a.LastLogTerm})
+	v, err := t.sendVoteRequest(id, wire.RaftRequestPreVote, &wire.RaftVote{Group: t.id, Term: a.Term, LastIndex: a.LastLogIndex, LastTerm: a.LastLogTerm})
 	if err == nil {
 		r.Term, r.Granted = v.Term, v.Granted
 	}
 	return err
 }
 
-func (t *Transport) ask(id raft.ServerID, m wire.Method, v *wire.RaftVote) (*wire.RaftVoted, error) {
+func (t *Transport) sendVoteRequest(id raft.ServerID, m wire.Method, v *wire.RaftVote) (*wire.RaftVoted, error) {
 	b, err := t.net.call(t.ctx, voteTimeout, string(id), m, v.Append(nil))
 	if err != nil {
 		return nil, err
@@ -219,20 +219,20 @@ func (t *Transport) TimeoutNow(id raft.ServerID, _ raft.ServerAddress, _ *raft.T
 	return err
 }
 
-// from returns the RPC header for a message from peer.
-func from(peer string) raft.RPCHeader {
+// headerFrom returns the RPC header for a message from peer.
+func headerFrom(peer string) raft.RPCHeader {
 	return raft.RPCHeader{ProtocolVersion: raft.ProtocolVersionMax, ID: []byte(peer), Addr: []byte(peer)}
 }
 
-// deliver passes a message to raft and waits for the response. It calls posted once the message is
+// deliverToRaft passes a message to raft and waits for the response. It calls posted once the message is
 // in raft's queue.
-func (t *Transport) deliver(ctx context.Context, rpc raft.RPC, posted func()) (any, error) {
+func (t *Transport) deliverToRaft(ctx context.Context, rpc raft.RPC, posted func()) (any, error) {
 	answer := make(chan raft.RPCResponse, 1)
 	rpc.RespChan = answer
 	select {
 	case t.rpcs <- rpc:
 	case <-t.ctx.Done():
-		return nil, t.gone()
+		return nil, t.stoppingError()
 	case <-ctx.Done():
 		return nil, context.Cause(ctx)
 	}
@@ -243,33 +243,33 @@ func (t *Transport) deliver(ctx context.Context, rpc raft.RPC, posted func()) (a
 	case a := <-answer:
 		return a.Response, a.Error
 	case <-t.ctx.Done():
-		return nil, t.gone()
+		return nil, t.stoppingError()
 	case <-ctx.Done():
 		return nil, context.Cause(ctx)
 	}
 }
 
-func (t *Transport) gone() error {
+func (t *Transport) stoppingError() error {
 	return dberr.New(dberr.Draining, "raft group %d is stopping at %s", t.id, t.net.cfg.Node)
 }
 
-func (n view) vote(ctx context.Context, peer string, pre bool, body []byte) ([]byte, error) {
+func (n view) handleVote(ctx context.Context, peer string, pre bool, body []byte) ([]byte, error) {
 	v, err := wire.DecodeRaftVote(body)
 	if err != nil {
 		return nil, err
 	}
-	t, err := n.group(v.Group)
+	t, err := n.findVisibleGroup(v.Group)
 	if err != nil {
 		return nil, err
 	}
 	var cmd any = &raft.RequestVoteRequest{
 		//lint:ignore SA1019 raft itself still fills it beside the header
-		RPCHeader: from(peer), Term: v.Term, Candidate: []byte(peer), LastLogIndex: v.LastIndex, LastLogTerm: v.LastTerm, LeadershipTransfer: v.Handover,
+		RPCHeader: headerFrom(peer), Term: v.Term, Candidate: []byte(peer), LastLogIndex: v.LastIndex, LastLogTerm: v.LastTerm, LeadershipTransfer: v.Handover,
 	}
 	if pre {
-		cmd = &raft.RequestPreVoteRequest{RPCHeader: from(peer), Term: v.Term, LastLogIndex: v.LastIndex, LastLogTerm: v.LastTerm}
+		cmd = &raft.RequestPreVoteRequest{RPCHeader: headerFrom(peer), Term: v.Term, LastLogIndex: v.LastIndex, LastLogTerm: v.LastTerm}
 	}
-	resp, err := t.deliver(ctx, raft.RPC{Command: cmd}, nil)
+	resp, err := t.deliverToRaft(ctx, raft.RPC{Command: cmd}, nil)
 	if err != nil {
 		return nil, err
 	}
@@ -302,14 +302,14 @@ func (n view) timeoutNow(ctx context.Context, peer string, body []byte) ([]byte,
 	if err != nil {
 		return nil, err
 	}
-	t, err := n.group(id)
+	t, err := n.findVisibleGroup(id)
 	if err != nil {
 		return nil, err
 	}
 	if t.lostTo(peer) {
 		t.stepDown()
 	}
-	if _, err := t.deliver(ctx, raft.RPC{Command: &raft.TimeoutNowRequest{RPCHeader: from(peer)}}, nil); err != nil {
+	if _, err := t.deliverToRaft(ctx, raft.RPC{Command: &raft.TimeoutNowRequest{RPCHeader: headerFrom(peer)}}, nil); err != nil {
 		return nil, err
 	}
 	return wire.AppendEmpty(nil), nil
