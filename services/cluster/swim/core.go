@@ -160,7 +160,7 @@ func New(cfg Config, self wire.SwimContact, epoch uint64, rng *rand.Rand, now ti
 		resumed: now - time.Hour, nextGossip: now, nextDead: never, nextRejoin: now,
 		nextSync: now + time.Duration(rng.Int64N(int64(cfg.SyncInterval))),
 	}
-	c.due = c.next()
+	c.due = c.nextDue()
 	return c, nil
 }
 
@@ -168,7 +168,7 @@ func New(cfg Config, self wire.SwimContact, epoch uint64, rng *rand.Rand, now ti
 // decrease between calls.
 func (c *Core) Step(now time.Duration, in Input) Output {
 	c.out.Send, c.out.Events = c.out.Send[:0], c.out.Events[:0]
-	c.resume(now)
+	c.resumeAfterPause(now)
 	c.tick(now)
 	switch in := in.(type) {
 	case Received:
@@ -180,7 +180,7 @@ func (c *Core) Step(now time.Duration, in Input) Output {
 			self := *c.self
 			self.Draining = in.Draining
 			c.self = &self
-			c.announce(c.inc)
+			c.announceAlive(c.inc)
 		}
 	case Leave:
 		if !c.left {
@@ -189,7 +189,7 @@ func (c *Core) Step(now time.Duration, in Input) Output {
 			c.queue.put(c.selfUpdate(Left))
 		}
 	}
-	c.due = max(now, c.next())
+	c.due = max(now, c.nextDue())
 	return c.out
 }
 
@@ -211,7 +211,7 @@ func (c *Core) Stats() Stats { return c.stats }
 
 // State returns the known state of a member.
 func (c *Core) State(name string) State {
-	if m := c.find(name); m != nil {
+	if m := c.findMember(name); m != nil {
 		return m.state
 	}
 	return Unknown
@@ -233,16 +233,16 @@ func (c *Core) Members() []Info {
 // Introduce adds a live member without any message exchange, as if it had long been in the cluster.
 // Simulations use it to start with thousands of members.
 func (c *Core) Introduce(contact *wire.SwimContact, inc wire.Incarnation) {
-	if contact.Member != c.self.Member && c.find(contact.Member) == nil {
-		c.add(member{contact: contact, inc: inc, state: Alive})
+	if contact.Member != c.self.Member && c.findMember(contact.Member) == nil {
+		c.addMember(member{contact: contact, inc: inc, state: Alive})
 	}
 }
 
-// resume detects that this member was paused and has not read its messages yet. It restarts the
+// resumeAfterPause detects that this member was paused and has not read its messages yet. It restarts the
 // timeout of the current probe, at most once, and extends the deadlines of suspects by the length
 // of the pause. Both extensions are bounded, so a member that is always late still detects failures
 // eventually.
-func (c *Core) resume(now time.Duration) {
+func (c *Core) resumeAfterPause(now time.Duration) {
 	late := now - c.due
 	if !c.cfg.Rules.Pauses || late <= c.cfg.Timeout/2 {
 		return
@@ -276,21 +276,21 @@ func (c *Core) tick(now time.Duration) {
 		c.tickSuspects(now)
 	}
 	if now >= c.nextSync {
-		c.sync(now)
+		c.startSync(now)
 	}
 	if now >= c.nextRejoin && len(c.lost) > 0 {
-		c.rejoin(now)
+		c.contactLost(now)
 	}
 	if now >= c.nextGossip && c.queue.len() > 0 {
-		c.gossip(now)
+		c.sendGossip(now)
 	}
 }
 
-// next returns the earliest time at which any timer is due.
-func (c *Core) next() time.Duration {
-	t := min(c.probe.due(), c.nextDead, c.nextSync)
+// nextDue returns the earliest time at which any timer is due.
+func (c *Core) nextDue() time.Duration {
+	t := min(c.probe.dueAt(), c.nextDead, c.nextSync)
 	for i := range c.relays {
-		t = min(t, c.relays[i].due())
+		t = min(t, c.relays[i].dueAt())
 	}
 	if c.queue.len() > 0 {
 		t = min(t, c.nextGossip)
@@ -301,22 +301,22 @@ func (c *Core) next() time.Duration {
 	return t
 }
 
-// find returns the state of a member, or nil if the member is unknown. The pointer is valid until a
+// findMember returns the state of a member, or nil if the member is unknown. The pointer is valid until a
 // member is added.
-func (c *Core) find(name string) *member {
+func (c *Core) findMember(name string) *member {
 	if i, ok := c.index[name]; ok {
 		return &c.members[i]
 	}
 	return nil
 }
 
-// add adds a member, and inserts it at a random position among the members that remain to be probed
+// addMember adds a member, and inserts it at a random position among the members that remain to be probed
 // in this round.
-func (c *Core) add(m member) *member {
+func (c *Core) addMember(m member) *member {
 	i := int32(len(c.members))
 	c.members = append(c.members, m)
 	c.index[m.contact.Member] = i
-	if lives(m.state) {
+	if isLive(m.state) {
 		c.living++
 	}
 	c.order = append(c.order, i)
@@ -325,14 +325,14 @@ func (c *Core) add(m member) *member {
 	return &c.members[i]
 }
 
-// lives reports whether a member in this state is probed.
-func lives(s State) bool { return s == Alive || s == Suspect }
+// isLive reports whether a member in this state is probed.
+func isLive(s State) bool { return s == Alive || s == Suspect }
 
-// size returns the number of live members, including this one.
-func (c *Core) size() int { return c.living + 1 }
+// liveCount returns the number of live members, including this one.
+func (c *Core) liveCount() int { return c.living + 1 }
 
-// pick appends up to n random members that satisfy ok to dst.
-func (c *Core) pick(dst []string, n int, ok func(*member) bool) []string {
+// pickMembers appends up to n random members that satisfy ok to dst.
+func (c *Core) pickMembers(dst []string, n int, ok func(*member) bool) []string {
 	if len(c.members) == 0 {
 		return dst
 	}
@@ -367,17 +367,17 @@ func (c *Core) send(to string, m *wire.SwimMessage, first ...wire.SwimUpdate) {
 		m.Updates = append(m.Updates, u)
 		budget -= u.Size()
 	}
-	m.Updates = c.queue.fill(m.Updates, budget, c.retransmits())
+	m.Updates = c.queue.appendUpdates(m.Updates, budget, c.retransmitLimit())
 	if len(m.Updates) == 0 {
 		m.Updates = nil
 	}
 	c.out.Send = append(c.out.Send, Send{to, m})
 }
 
-// retransmits returns how many times a member sends each update.
-func (c *Core) retransmits() int {
+// retransmitLimit returns how many times a member sends each update.
+func (c *Core) retransmitLimit() int {
 	digits := 0 // ceil(log10(size+1))
-	for p := 1; p < c.size()+1; p *= 10 {
+	for p := 1; p < c.liveCount()+1; p *= 10 {
 		digits++
 	}
 	return c.cfg.RetransmitMult * digits

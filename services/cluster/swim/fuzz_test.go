@@ -55,7 +55,7 @@ func checkCore(t *testing.T, c *Core, now time.Duration, out Output) {
 	t.Helper()
 	living := 0
 	for i, m := range c.members {
-		if lives(m.state) {
+		if isLive(m.state) {
 			living++
 		}
 		if (m.state == Alive) != (m.trouble == nil) || c.index[m.contact.Member] != int32(i) || m.state == Unknown {

@@ -23,8 +23,8 @@ const (
 	confirm         // the update confirms an existing suspicion
 )
 
-// merge compares an update with the known state of a member. The state said is never Unknown.
-func merge(known State, knownInc wire.Incarnation, said State, saidInc wire.Incarnation) verdict {
+// compareUpdate compares an update with the known state of a member. The state said is never Unknown.
+func compareUpdate(known State, knownInc wire.Incarnation, said State, saidInc wire.Incarnation) verdict {
 	order := saidInc.Compare(knownInc)
 	switch {
 	case known == Unknown:

@@ -51,7 +51,7 @@ func TestEveryPairHasAVerdict(t *testing.T) {
 		seen[[2]State{r.known, r.said}] = true
 		got := ""
 		for _, s := range said {
-			got += string(letters[merge(r.known, known, r.said, s)])
+			got += string(letters[compareUpdate(r.known, known, r.said, s)])
 		}
 		if got != r.verdicts {
 			t.Errorf("known %d, said %d: got %s, want %s", r.known, r.said, got, r.verdicts)
@@ -81,7 +81,7 @@ func TestOrderDoesNotMatter(t *testing.T) {
 		for round := range 4 {
 			c := newCore(t, DefaultConfig(), "x")
 			c.Step(0, Received{From: "y", Message: &wire.SwimMessage{Kind: wire.SwimGossip, Updates: news}})
-			m := c.find("x")
+			m := c.findMember("x")
 			if got := [2]any{m.state, m.inc}; round > 0 && got != want {
 				t.Fatalf("seed %d: %v, and in another order %v\n%v", seed, want, got, news)
 			}
@@ -113,12 +113,12 @@ func TestSuspicionTimeouts(t *testing.T) {
 	}{{32, 6.0, 17.1, 36.1}, {128, 8.4, 24, 50.6}, {1000, 12, 34.1, 72}} {
 		c := newCore(t, cfg, "x")
 		c.living = x.members - 1
-		m := c.find("x")
+		m := c.findMember("x")
 		m.trouble = &trouble{by: []string{"a"}}
-		c.suspect(m)
+		c.startSuspicion(m)
 		at := func(by ...string) float64 {
 			m.trouble.by = by
-			return float64(c.deadline(m.trouble).Round(100*time.Millisecond)) / 1e9
+			return float64(c.suspicionDeadline(m.trouble).Round(100*time.Millisecond)) / 1e9
 		}
 		if a, b, d := at("a"), at("a", "b"), at("a", "b", "d"); a != x.most_ || b != x.one || d != x.least {
 			t.Errorf("%d members: %v, %v, %v s; want %v, %v, %v", x.members, a, b, d, x.most_, x.one, x.least)

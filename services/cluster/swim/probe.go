@@ -22,7 +22,7 @@ type probe struct {
 	nacked   []string // helpers that sent Nack
 }
 
-func (p *probe) due() time.Duration {
+func (p *probe) dueAt() time.Duration {
 	if p.done || p.asked {
 		return p.end
 	}
@@ -37,7 +37,7 @@ type relay struct {
 	nacked           bool
 }
 
-func (r *relay) due() time.Duration {
+func (r *relay) dueAt() time.Duration {
 	if r.nacked {
 		return r.end
 	}
@@ -51,7 +51,7 @@ func (c *Core) tickProbe(now time.Duration) {
 	p := &c.probe
 	if !p.done && !p.asked && now >= p.ask && now < p.end {
 		p.asked = true
-		p.helpers = c.pick(p.helpers[:0], c.cfg.Helpers, func(m *member) bool {
+		p.helpers = c.pickMembers(p.helpers[:0], c.cfg.Helpers, func(m *member) bool {
 			return m.state == Alive && m.contact.Member != p.target
 		})
 		for _, h := range p.helpers {
@@ -66,18 +66,18 @@ func (c *Core) tickProbe(now time.Duration) {
 	}
 	if !p.done {
 		c.stats.Failed++
-		if n := len(p.helpers); c.nacks() && n > 0 {
+		if n := len(p.helpers); c.usesNacks() && n > 0 {
 			c.adjustHealth(n - len(p.nacked))
 		} else {
 			c.adjustHealth(1)
 		}
-		c.accuse(now, p.target)
+		c.suspectAfterProbe(now, p.target)
 	}
 	c.startProbe(now)
 }
 
-// nacks reports whether helpers send Nacks.
-func (c *Core) nacks() bool { return c.cfg.Rules.LHAProbe }
+// usesNacks reports whether helpers send Nacks.
+func (c *Core) usesNacks() bool { return c.cfg.Rules.LHAProbe }
 
 // adjustHealth adjusts the local health score. Higher is worse.
 func (c *Core) adjustHealth(by int) {
@@ -99,19 +99,19 @@ func (c *Core) startProbe(now time.Duration) {
 		}
 		m := &c.members[c.order[c.at]]
 		c.at++
-		if !lives(m.state) {
+		if !isLive(m.state) {
 			continue
 		}
 		c.sequence++
 		p.target, p.sequence, p.ask, p.done = m.contact.Member, c.sequence, now+c.scaleByHealth(c.cfg.Timeout), false
-		c.ping(m, p.sequence)
+		c.sendPing(m, p.sequence)
 		return
 	}
 }
 
-// ping sends a ping. It tells a dead member that it is considered dead and, with the Buddy rule,
+// sendPing sends a ping. It tells a dead member that it is considered dead and, with the Buddy rule,
 // tells a suspect that it is suspected.
-func (c *Core) ping(m *member, sequence uint64) {
+func (c *Core) sendPing(m *member, sequence uint64) {
 	msg := &wire.SwimMessage{Kind: wire.SwimPing, Sequence: sequence}
 	if m.state == Dead || m.state == Suspect && c.cfg.Rules.Buddy {
 		c.send(m.contact.Member, msg, verdictOn(m))
@@ -145,14 +145,14 @@ func (c *Core) receive(now time.Duration, from string, m *wire.SwimMessage) {
 	switch m.Kind {
 	case wire.SwimPing:
 		if outdated && !c.left {
-			c.answer(from, wire.SwimAck, m.Sequence, c.selfUpdate(Alive))
+			c.sendResponse(from, wire.SwimAck, m.Sequence, c.selfUpdate(Alive))
 		} else {
-			c.answer(from, wire.SwimAck, m.Sequence)
+			c.sendResponse(from, wire.SwimAck, m.Sequence)
 		}
 	case wire.SwimPingReq:
 		c.relayPing(now, from, m)
 	case wire.SwimAck:
-		c.acked(from, m.Sequence)
+		c.handleAck(from, m.Sequence)
 	case wire.SwimNack:
 		if p := &c.probe; !p.done && p.sequence == m.Sequence && slices.Contains(p.helpers, from) && !slices.Contains(p.nacked, from) {
 			p.nacked = append(p.nacked, from)
@@ -162,10 +162,10 @@ func (c *Core) receive(now time.Duration, from string, m *wire.SwimMessage) {
 	}
 }
 
-// answer responds to a ping or ping request. If the recipient is considered dead, the response says
+// sendResponse responds to a ping or ping request. If the recipient is considered dead, the response says
 // so.
-func (c *Core) answer(to string, kind wire.SwimKind, sequence uint64, first ...wire.SwimUpdate) {
-	if m := c.find(to); m != nil && m.state == Dead {
+func (c *Core) sendResponse(to string, kind wire.SwimKind, sequence uint64, first ...wire.SwimUpdate) {
+	if m := c.findMember(to); m != nil && m.state == Dead {
 		first = append(first, verdictOn(m))
 	}
 	c.send(to, &wire.SwimMessage{Kind: kind, Sequence: sequence}, first...)
@@ -173,22 +173,22 @@ func (c *Core) answer(to string, kind wire.SwimKind, sequence uint64, first ...w
 
 func (c *Core) relayPing(now time.Duration, from string, m *wire.SwimMessage) {
 	if m.Target == c.self.Member {
-		c.answer(from, wire.SwimAck, m.Sequence)
+		c.sendResponse(from, wire.SwimAck, m.Sequence)
 		return
 	}
-	target := c.find(m.Target)
+	target := c.findMember(m.Target)
 	if target == nil || len(c.relays) >= maxRelays {
 		return
 	}
 	c.sequence++
 	c.relays = append(c.relays, relay{
 		target: m.Target, asker: from, sequence: c.sequence, theirs: m.Sequence,
-		nack: now + c.cfg.Timeout*8/10, end: now + c.cfg.Interval, nacked: !c.nacks(),
+		nack: now + c.cfg.Timeout*8/10, end: now + c.cfg.Interval, nacked: !c.usesNacks(),
 	})
-	c.ping(target, c.sequence)
+	c.sendPing(target, c.sequence)
 }
 
-func (c *Core) acked(from string, sequence uint64) {
+func (c *Core) handleAck(from string, sequence uint64) {
 	if p := &c.probe; !p.done && p.sequence == sequence && (from == p.target || slices.Contains(p.helpers, from)) {
 		p.done = true
 		c.adjustHealth(-1)
@@ -196,7 +196,7 @@ func (c *Core) acked(from string, sequence uint64) {
 	}
 	for i := range c.relays {
 		if r := &c.relays[i]; r.sequence == sequence && r.target == from {
-			c.answer(r.asker, wire.SwimAck, r.theirs)
+			c.sendResponse(r.asker, wire.SwimAck, r.theirs)
 			c.relays = slices.Delete(c.relays, i, i+1)
 			return
 		}
@@ -207,7 +207,7 @@ func (c *Core) tickRelays(now time.Duration) {
 	for i := range c.relays {
 		if r := &c.relays[i]; !r.nacked && now >= r.nack {
 			r.nacked = true
-			c.answer(r.asker, wire.SwimNack, r.theirs)
+			c.sendResponse(r.asker, wire.SwimNack, r.theirs)
 		}
 	}
 	c.relays = slices.DeleteFunc(c.relays, func(r relay) bool { return now >= r.end })

@@ -52,9 +52,9 @@ func (q *queue) push(n *news) {
 	q.held++
 }
 
-// fill appends the updates that fit into budget bytes and counts them as sent. It drops an update
+// appendUpdates appends the updates that fit into budget bytes and counts them as sent. It drops an update
 // after limit transmissions. It skips members that already have an update in dst.
-func (q *queue) fill(dst []wire.SwimUpdate, budget, limit int) []wire.SwimUpdate {
+func (q *queue) appendUpdates(dst []wire.SwimUpdate, budget, limit int) []wire.SwimUpdate {
 	first := dst
 	q.moved = q.moved[:0]
 	full := false

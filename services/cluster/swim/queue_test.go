@@ -26,7 +26,7 @@ func TestNewsIsSpreadRarestFirst(t *testing.T) {
 	q.put(about("b", 1))
 	q.put(about("c", 1))
 	for i, want := range []string{"c1 b1 ", "a1 c1 ", "a1 b1 ", "a1 b1 ", "c1 ", ""} {
-		if got := names(q.fill(nil, 2*size, 3)); got != want {
+		if got := names(q.appendUpdates(nil, 2*size, 3)); got != want {
 			t.Errorf("message %d: got %q, want %q", i, got, want)
 		}
 	}
@@ -40,10 +40,10 @@ func TestNewerNewsReplacesOlder(t *testing.T) {
 	q.put(about("a", 1))
 	q.put(about("b", 1))
 	q.put(about("a", 2))
-	if got := names(q.fill([]wire.SwimUpdate{about("b", 9)}, 1000, 2)); got != "b9 a2 " { // the queued update about b is skipped
+	if got := names(q.appendUpdates([]wire.SwimUpdate{about("b", 9)}, 1000, 2)); got != "b9 a2 " { // the queued update about b is skipped
 		t.Errorf("got %q", got)
 	}
-	if got := names(q.fill(nil, 1000, 2)); got != "a2 b1 " && got != "b1 a2 " {
+	if got := names(q.appendUpdates(nil, 1000, 2)); got != "a2 b1 " && got != "b1 a2 " {
 		t.Errorf("got %q", got)
 	}
 	if q.len() != 0 {

@@ -37,15 +37,15 @@ func (c *Core) setRoster(now time.Duration, names []string) {
 			continue
 		}
 		c.roster[name] = true
-		if c.find(name) == nil && !c.isLost[name] {
+		if c.findMember(name) == nil && !c.isLost[name] {
 			c.isLost[name] = true
 			c.lost = append(c.lost, lost{name: name, next: now})
 		}
 	}
 }
 
-// rejoin contacts one lost member, or several while no live member is known.
-func (c *Core) rejoin(now time.Duration) {
+// contactLost contacts one lost member, or several while no live member is known.
+func (c *Core) contactLost(now time.Duration) {
 	c.nextRejoin = now + c.cfg.Interval
 	want := 1
 	if c.living == 0 {
@@ -55,7 +55,7 @@ func (c *Core) rejoin(now time.Duration) {
 		// Move the first entry to the end, unless the member is no longer lost.
 		l := c.lost[0]
 		c.lost = c.lost[1:]
-		m := c.find(l.name)
+		m := c.findMember(l.name)
 		if m != nil && m.state != Dead || m == nil && !c.roster[l.name] {
 			delete(c.isLost, l.name)
 			continue
@@ -68,7 +68,7 @@ func (c *Core) rejoin(now time.Duration) {
 				c.out.Send = append(c.out.Send, Send{l.name, c.fullStateMessage(wire.SwimSync)})
 			} else {
 				c.sequence++
-				c.ping(m, c.sequence)
+				c.sendPing(m, c.sequence)
 			}
 		}
 		c.lost = append(c.lost, l)
@@ -86,8 +86,8 @@ func (c *Core) syncWithReturned(now time.Duration, name string) {
 	}
 }
 
-// forget drops members that have long been dead or gone and are not in the roster.
-func (c *Core) forget(now time.Duration) {
+// forgetDeparted drops members that have long been dead or gone and are not in the roster.
+func (c *Core) forgetDeparted(now time.Duration) {
 	gone := func(m *member) bool {
 		return (m.state == Dead || m.state == Left) && now-m.trouble.since > c.cfg.Forget && !c.roster[m.contact.Member]
 	}
@@ -100,7 +100,7 @@ func (c *Core) forget(now time.Duration) {
 	c.order, c.at, c.living = c.order[:0], 0, 0
 	for i := range old {
 		if m := &old[i]; !gone(m) {
-			c.add(*m)
+			c.addMember(*m)
 		} else {
 			c.out.Events = append(c.out.Events, Event{Contact: m.contact, Incarnation: m.inc, From: m.state, To: Unknown, By: c.self.Member})
 		}

@@ -17,29 +17,29 @@ func (c *Core) applyUpdate(now time.Duration, from string, u *wire.SwimUpdate, a
 		c.aboutSelf(u)
 		return
 	}
-	m := c.find(name)
+	m := c.findMember(name)
 	if m == nil {
 		// Other updates may carry only a name, which is not enough to add a member.
 		if (u.State == Alive || all) && len(c.members) < c.cfg.MaxMembers {
-			m = c.add(member{contact: u.Contact})
+			m = c.addMember(member{contact: u.Contact})
 			c.setState(now, m, u, u.By)
 		}
 		return
 	}
 	by := u.By
 	said := *u
-	if said.State == Dead && all && lives(m.state) {
+	if said.State == Dead && all && isLive(m.state) {
 		said.State, by = Suspect, from // the member may be alive on this side of a partition
 		said.By = from
 	}
-	switch merge(m.state, m.inc, said.State, said.Incarnation) {
+	switch compareUpdate(m.state, m.inc, said.State, said.Incarnation) {
 	case take:
 		c.setState(now, m, &said, by)
 		if said.State == Alive && from == name {
 			c.syncWithReturned(now, name)
 		}
 	case confirm:
-		c.confirmed(now, m, by)
+		c.recordConfirmation(now, m, by)
 	}
 }
 
@@ -57,13 +57,13 @@ func (c *Core) aboutSelf(u *wire.SwimUpdate) {
 	case Left: // leaving is final for that epoch
 		above.Counter = wire.MaxIncarnation
 	}
-	c.announce(above)
+	c.announceAlive(above)
 }
 
-// announce gossips that this member is alive, with the next incarnation after above. The maximum
+// announceAlive gossips that this member is alive, with the next incarnation after above. The maximum
 // incarnation has no successor. Only an authenticated member that misbehaves could claim it for
 // another member.
-func (c *Core) announce(above wire.Incarnation) {
+func (c *Core) announceAlive(above wire.Incarnation) {
 	switch {
 	case above.Counter < wire.MaxIncarnation:
 		above.Counter++
@@ -83,9 +83,9 @@ func (c *Core) selfUpdate(s State) wire.SwimUpdate {
 func (c *Core) setState(now time.Duration, m *member, u *wire.SwimUpdate, by string) {
 	old := m.state
 	switch {
-	case lives(u.State) && !lives(old):
+	case isLive(u.State) && !isLive(old):
 		c.living++
-	case !lives(u.State) && lives(old):
+	case !isLive(u.State) && isLive(old):
 		c.living--
 	}
 	changed := old != u.State
@@ -102,7 +102,7 @@ func (c *Core) setState(now time.Duration, m *member, u *wire.SwimUpdate, by str
 		m.trouble = nil
 	case Suspect:
 		m.trouble = &trouble{since: now, by: []string{by}}
-		c.suspect(m)
+		c.startSuspicion(m)
 	default:
 		if m.trouble != nil && by == c.self.Member {
 			confirmations = len(m.trouble.by) - 1
@@ -127,44 +127,44 @@ type suspicion struct {
 	trouble *trouble
 }
 
-// accuse suspects a member because this member's own probe failed.
-func (c *Core) accuse(now time.Duration, name string) {
-	m := c.find(name)
+// suspectAfterProbe suspects a member because this member's own probe failed.
+func (c *Core) suspectAfterProbe(now time.Duration, name string) {
+	m := c.findMember(name)
 	if m == nil {
 		return
 	}
 	u := wire.SwimUpdate{Contact: &wire.SwimContact{Member: name}, State: Suspect, Incarnation: m.inc, By: c.self.Member}
-	switch merge(m.state, m.inc, Suspect, m.inc) {
+	switch compareUpdate(m.state, m.inc, Suspect, m.inc) {
 	case take:
 		c.setState(now, m, &u, c.self.Member)
 	case confirm:
-		c.confirmed(now, m, c.self.Member)
+		c.recordConfirmation(now, m, c.self.Member)
 	}
 }
 
-// suspect starts a member's suspicion timeout.
-func (c *Core) suspect(m *member) {
-	t, n := m.trouble, float64(c.size())
+// startSuspicion starts a member's suspicion timeout.
+func (c *Core) startSuspicion(m *member) {
+	t, n := m.trouble, float64(c.liveCount())
 	t.least = time.Duration(float64(c.cfg.SuspicionMult) * max(1, math.Log10(n)) * float64(c.cfg.Interval))
 	t.most = t.least
 	if c.cfg.Rules.LHASuspicion {
 		t.most = t.least * time.Duration(c.cfg.SuspicionMaxMult)
 		t.wanted = max(c.cfg.SuspicionMult-2, 0)
-		if c.size()-2 < t.wanted {
+		if c.liveCount()-2 < t.wanted {
 			t.wanted = 0
 		}
 	}
 	c.suspects = append(c.suspects, suspicion{m.contact.Member, t})
-	c.nextDead = min(c.nextDead, c.deadline(t))
+	c.nextDead = min(c.nextDead, c.suspicionDeadline(t))
 }
 
-// deadline returns the time at which a suspect will be declared dead, given the confirmations so
+// suspicionDeadline returns the time at which a suspect will be declared dead, given the confirmations so
 // far.
-func (c *Core) deadline(t *trouble) time.Duration {
+func (c *Core) suspicionDeadline(t *trouble) time.Duration {
 	d := t.least
 	switch {
 	case t.wanted > 0:
-		d = timeout(t.least, t.most, len(t.by)-1, t.wanted)
+		d = suspicionTimeout(t.least, t.most, len(t.by)-1, t.wanted)
 	case c.health > 0:
 		d = t.most // no member can confirm, and this member is unhealthy
 	}
@@ -174,20 +174,20 @@ func (c *Core) deadline(t *trouble) time.Duration {
 	return t.since + d
 }
 
-// timeout returns Lifeguard's suspicion timeout after c of k confirmations.
-func timeout(least, most time.Duration, c, k int) time.Duration {
+// suspicionTimeout returns Lifeguard's suspicion timeout after c of k confirmations.
+func suspicionTimeout(least, most time.Duration, c, k int) time.Duration {
 	return max(least, most-time.Duration(float64(most-least)*math.Log(float64(c+1))/math.Log(float64(k+1))))
 }
 
-// confirmed records another member's confirmation of a suspicion, and gossips it as long as it
+// recordConfirmation records another member's confirmation of a suspicion, and gossips it as long as it
 // shortens the timeout.
-func (c *Core) confirmed(now time.Duration, m *member, by string) {
+func (c *Core) recordConfirmation(now time.Duration, m *member, by string) {
 	t := m.trouble
 	if by == "" || len(t.by) > t.wanted || slices.Contains(t.by, by) {
 		return
 	}
 	t.by = append(t.by, by)
-	c.nextDead = min(c.nextDead, max(now, c.deadline(t)))
+	c.nextDead = min(c.nextDead, max(now, c.suspicionDeadline(t)))
 	u := verdictOn(m)
 	u.By = by
 	c.queue.put(u)
@@ -199,11 +199,11 @@ func (c *Core) tickSuspects(now time.Duration) {
 	waiting := c.suspects
 	c.suspects = c.suspects[:0]
 	for _, s := range waiting {
-		m := c.find(s.name)
+		m := c.findMember(s.name)
 		if m == nil || m.trouble != s.trouble {
 			continue
 		}
-		if t := c.deadline(s.trouble); now < t {
+		if t := c.suspicionDeadline(s.trouble); now < t {
 			c.nextDead = min(c.nextDead, t)
 			c.suspects = append(c.suspects, s)
 			continue
@@ -214,12 +214,12 @@ func (c *Core) tickSuspects(now time.Duration) {
 	}
 }
 
-// gossip sends pending updates to a few random members.
-func (c *Core) gossip(now time.Duration) {
+// sendGossip sends pending updates to a few random members.
+func (c *Core) sendGossip(now time.Duration) {
 	c.nextGossip = now + c.cfg.GossipInterval
 	var to [16]string
-	for _, name := range c.pick(to[:0], c.cfg.GossipFanout, func(m *member) bool {
-		return lives(m.state) || m.state == Dead && now-m.trouble.since < c.cfg.DeadGossip
+	for _, name := range c.pickMembers(to[:0], c.cfg.GossipFanout, func(m *member) bool {
+		return isLive(m.state) || m.state == Dead && now-m.trouble.since < c.cfg.DeadGossip
 	}) {
 		if c.queue.len() == 0 {
 			return
@@ -228,19 +228,19 @@ func (c *Core) gossip(now time.Duration) {
 	}
 }
 
-// sync starts a full exchange of member lists with a random member.
-func (c *Core) sync(now time.Duration) {
+// startSync starts a full exchange of member lists with a random member.
+func (c *Core) startSync(now time.Duration) {
 	every := c.cfg.SyncInterval
-	if n := c.size(); n > 32 {
+	if n := c.liveCount(); n > 32 {
 		every *= time.Duration(bits.Len(uint(n-1)) - 4) // ceil(log2 n - 5) + 1
 	}
 	c.nextSync = now + every
-	c.forget(now)
+	c.forgetDeparted(now)
 	if c.left {
 		return
 	}
 	var to [1]string
-	for _, name := range c.pick(to[:0], 1, func(m *member) bool { return m.state == Alive }) {
+	for _, name := range c.pickMembers(to[:0], 1, func(m *member) bool { return m.state == Alive }) {
 		c.out.Send = append(c.out.Send, Send{name, c.fullStateMessage(wire.SwimSync)})
 	}
 }
