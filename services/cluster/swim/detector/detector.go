@@ -117,8 +117,8 @@ func (d *Detector) enqueueMessage(from string, b []byte) error {
 	}
 }
 
-// put queues an input that must not be dropped. It waits for space, and fails if ctx ends first.
-func (d *Detector) put(ctx context.Context, x any) error {
+// enqueueInput queues an input that must not be dropped. It waits for space, and fails if ctx ends first.
+func (d *Detector) enqueueInput(ctx context.Context, x any) error {
 	select {
 	case d.in <- x:
 		return nil
@@ -129,28 +129,28 @@ func (d *Detector) put(ctx context.Context, x any) error {
 
 // Roster replaces the list of expected members.
 func (d *Detector) Roster(ctx context.Context, names []string) error {
-	return d.put(ctx, swim.Roster{Members: names})
+	return d.enqueueInput(ctx, swim.Roster{Members: names})
 }
 
 // Drain sets whether this process announces that it is about to stop.
 func (d *Detector) Drain(ctx context.Context, draining bool) error {
-	return d.put(ctx, swim.Drain{Draining: draining})
+	return d.enqueueInput(ctx, swim.Drain{Draining: draining})
 }
 
 // Leave announces that this member is leaving, and waits until that has been gossiped or ctx ends.
 // Run continues.
 func (d *Detector) Leave(ctx context.Context) error {
-	if err := d.put(ctx, swim.Leave{}); err != nil {
+	if err := d.enqueueInput(ctx, swim.Leave{}); err != nil {
 		return err
 	}
 	quiet := make(chan struct{})
-	if err := d.put(ctx, func(*swim.Core) { d.awaitQuiet = append(d.awaitQuiet, quiet) }); err != nil {
+	if err := d.enqueueInput(ctx, func(*swim.Core) { d.awaitQuiet = append(d.awaitQuiet, quiet) }); err != nil {
 		return err
 	}
-	return wait(ctx, quiet)
+	return awaitDone(ctx, quiet)
 }
 
-func wait(ctx context.Context, done <-chan struct{}) error {
+func awaitDone(ctx context.Context, done <-chan struct{}) error {
 	select {
 	case <-done:
 		return nil
@@ -183,10 +183,10 @@ func (d *Detector) View(ctx context.Context) (*rpcclient.View, error) {
 // inspectCore runs f in the goroutine of Run and waits for it.
 func (d *Detector) inspectCore(ctx context.Context, f func(*swim.Core)) error {
 	done := make(chan struct{})
-	if err := d.put(ctx, func(c *swim.Core) { f(c); close(done) }); err != nil {
+	if err := d.enqueueInput(ctx, func(c *swim.Core) { f(c); close(done) }); err != nil {
 		return err
 	}
-	return wait(ctx, done)
+	return awaitDone(ctx, done)
 }
 
 // Run runs the failure detector until ctx ends.
