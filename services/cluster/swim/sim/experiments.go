@@ -7,13 +7,13 @@ import (
 	"nodedb.internal/services/cluster/swim"
 )
 
-// lan returns a configuration with the delays of a local network.
-func lan(c swim.Config, members int, seed uint64) Config {
+// lanConfig returns a configuration with the delays of a local network.
+func lanConfig(c swim.Config, members int, seed uint64) Config {
 	return Config{Swim: c, Members: members, Seed: seed, LeastDelay: 200 * time.Microsecond, MostDelay: 2 * time.Millisecond}
 }
 
-// plain returns a configuration without Lifeguard, so that all intervals have the same length.
-func plain() swim.Config {
+// plainConfig returns a configuration without Lifeguard, so that all intervals have the same length.
+func plainConfig() swim.Config {
 	c := swim.DefaultConfig()
 	c.Rules = swim.Rules{}
 	return c
@@ -39,7 +39,7 @@ func (s Share) Sigmas() float64 {
 // (1-q^2)(1-q^4)^3.
 func ProbeLoss(c swim.Config, loss float64, probes uint64, seed uint64) (Share, error) {
 	c.SuspicionMult = 64 // so that no member is declared dead
-	cfg := lan(c, 32, seed)
+	cfg := lanConfig(c, 32, seed)
 	cfg.Loss = loss
 	w, err := New(cfg)
 	if err != nil {
@@ -64,7 +64,7 @@ type Latency struct {
 	Expected float64 // the theoretical mean, or 0 if there is no formula for it
 }
 
-func latency(members int, samples []float64) Latency {
+func summarizeLatency(members int, samples []float64) Latency {
 	l := Latency{Members: members, Trials: len(samples)}
 	for _, x := range samples {
 		l.Mean += x / float64(len(samples))
@@ -86,7 +86,7 @@ func latency(members int, samples []float64) Latency {
 func Detection(members, clusters, crashes int, seed uint64) (Latency, error) {
 	var samples []float64
 	for i := range clusters {
-		cfg := lan(plain(), members, seed+uint64(i))
+		cfg := lanConfig(plainConfig(), members, seed+uint64(i))
 		cfg.InStep = true
 		w, err := New(cfg)
 		if err != nil {
@@ -110,7 +110,7 @@ func Detection(members, clusters, crashes int, seed uint64) (Latency, error) {
 		}
 		w.RunUntil(crash+100*interval, interval/2, func() bool { return left == 0 })
 	}
-	l := latency(members, samples)
+	l := summarizeLatency(members, samples)
 	n := float64(members - 1)
 	for t := 0.0; t < n; t++ {
 		l.Expected += math.Pow(1-t/n, n-float64(crashes-1))
@@ -121,7 +121,7 @@ func Detection(members, clusters, crashes int, seed uint64) (Latency, error) {
 // Dissemination measures how many gossip intervals an update takes to reach all members.
 func Dissemination(members, trials int, seed uint64) (Latency, error) {
 	var samples []float64
-	cfg := lan(swim.DefaultConfig(), members, seed)
+	cfg := lanConfig(swim.DefaultConfig(), members, seed)
 	w, err := New(cfg)
 	if err != nil {
 		return Latency{}, err
@@ -135,13 +135,13 @@ func Dissemination(members, trials int, seed uint64) (Latency, error) {
 		samples = append(samples, float64(w.now-start)/float64(cfg.Swim.GossipInterval))
 		w.Run(start + 20*time.Second)
 	}
-	return latency(members, samples), nil
+	return summarizeLatency(members, samples), nil
 }
 
 // Split partitions a cluster in two for a while. It returns how long the members then take to see
 // each other as alive, and whether they do so within two minutes.
 func Split(members int, part float64, length time.Duration, seed uint64) (time.Duration, bool, error) {
-	w, err := New(lan(swim.DefaultConfig(), members, seed))
+	w, err := New(lanConfig(swim.DefaultConfig(), members, seed))
 	if err != nil {
 		return 0, false, err
 	}
@@ -192,7 +192,7 @@ type Quiet struct {
 
 // Calm runs a cluster whose only fault is message loss.
 func Calm(members int, loss float64, length time.Duration, seed uint64) (Quiet, error) {
-	cfg := lan(swim.DefaultConfig(), members, seed)
+	cfg := lanConfig(swim.DefaultConfig(), members, seed)
 	cfg.Loss = loss
 	w, err := New(cfg)
 	if err != nil {

@@ -84,7 +84,7 @@ func Measure(o Options) (*Report, error) {
 	sizes = slices.Compact(sizes)
 	for _, loss := range []float64{0.05, 0.10} {
 		say(fmt.Sprintf("probes with %.0f %% of messages lost", 100*loss))
-		s, err := ProbeLoss(plain(), loss, o.Probes, o.Seed)
+		s, err := ProbeLoss(plainConfig(), loss, o.Probes, o.Seed)
 		if err != nil {
 			return nil, err
 		}
@@ -156,14 +156,14 @@ type writer struct {
 	err error
 }
 
-func (w *writer) line(format string, args ...any) {
+func (w *writer) writeLine(format string, args ...any) {
 	if w.err == nil {
 		_, w.err = fmt.Fprintf(w.w, format+"\n", args...)
 	}
 }
 
-// percent formats x as a percentage of the second argument.
-func percent(x, of float64) string {
+// formatPercent formats x as a percentage of the second argument.
+func formatPercent(x, of float64) string {
 	switch {
 	case of == 0:
 		return "-"
@@ -176,39 +176,39 @@ func percent(x, of float64) string {
 // Markdown writes the report as tables.
 func (r *Report) Markdown(out io.Writer) error {
 	w := &writer{w: out}
-	w.line("Seed %d; %d members unless stated otherwise.\n", r.Seed, r.Members)
-	w.line("| messages lost | probes | failed | share | (1-q²)(1-q⁴)³ | off by |\n| ---: | ---: | ---: | ---: | ---: | ---: |")
+	w.writeLine("Seed %d; %d members unless stated otherwise.\n", r.Seed, r.Members)
+	w.writeLine("| messages lost | probes | failed | share | (1-q²)(1-q⁴)³ | off by |\n| ---: | ---: | ---: | ---: | ---: | ---: |")
 	for _, s := range r.Probes {
-		w.line("| %.0f %% | %d | %d | %.5f | %.5f | %.1f σ |", 100*s.Loss, s.Probes, s.Failed, float64(s.Failed)/float64(s.Probes), s.Expected, s.Sigmas())
+		w.writeLine("| %.0f %% | %d | %d | %.5f | %.5f | %.1f σ |", 100*s.Loss, s.Probes, s.Failed, float64(s.Failed)/float64(s.Probes), s.Expected, s.Sigmas())
 	}
-	w.line("\n| members | crashes | intervals until the first suspicion | expected | gossip intervals until all know | per doubling |\n| ---: | ---: | ---: | ---: | ---: | ---: |")
+	w.writeLine("\n| members | crashes | intervals until the first suspicion | expected | gossip intervals until all know | per doubling |\n| ---: | ---: | ---: | ---: | ---: | ---: |")
 	for i, d := range r.Detection {
 		s := r.Dissemination[i]
-		w.line("| %d | %d | %.3f ± %.3f | %.3f | %.2f ± %.2f | %.3f |", d.Members, d.Trials, d.Mean, d.Error, d.Expected, s.Mean, s.Error, s.Mean/math.Log2(float64(s.Members)))
+		w.writeLine("| %d | %d | %.3f ± %.3f | %.3f | %.2f ± %.2f | %.3f |", d.Members, d.Trials, d.Mean, d.Error, d.Expected, s.Mean, s.Error, s.Mean/math.Log2(float64(s.Members)))
 	}
-	w.line("\n| messages lost | messages | bytes | false suspicions | declared dead |\n| ---: | ---: | ---: | ---: | ---: |")
+	w.writeLine("\n| messages lost | messages | bytes | false suspicions | declared dead |\n| ---: | ---: | ---: | ---: | ---: |")
 	for _, q := range r.Calm {
-		w.line("| %.0f %% | %.2f | %.0f | %d | %d |", 100*q.Loss, q.Messages, q.Bytes, q.Suspected, q.Buried)
+		w.writeLine("| %.0f %% | %.2f | %.0f | %d | %d |", 100*q.Loss, q.Messages, q.Bytes, q.Suspected, q.Buried)
 	}
-	w.line("\nMessages and bytes are per member and second. The run lasts ten minutes.")
-	w.line("\n| members | time to heal after a ten-minute partition into halves |\n| ---: | ---: |")
+	w.writeLine("\nMessages and bytes are per member and second. The run lasts ten minutes.")
+	w.writeLine("\n| members | time to heal after a ten-minute partition into halves |\n| ---: | ---: |")
 	for _, h := range r.Splits {
 		after := fmt.Sprintf("%.1f s", h.After.Seconds())
 		if !h.Whole {
 			after = "not within two minutes"
 		}
-		w.line("| %d | %s |", h.Members, after)
+		w.writeLine("| %d | %s |", h.Members, after)
 	}
 	for _, c := range r.Slow {
 		base := c.Tallies[0]
-		w.line("\nSlow members: %v of %d, %s; %d runs of each.\n", c.Paused, r.Members, c.Mode, base.Runs)
-		w.line("| rules | false positives | | at healthy members | | messages | bytes | first detection | | all know | |\n| --- | ---: | ---: | ---: | ---: | ---: | ---: | ---: | ---: | ---: | ---: |")
+		w.writeLine("\nSlow members: %v of %d, %s; %d runs of each.\n", c.Paused, r.Members, c.Mode, base.Runs)
+		w.writeLine("| rules | false positives | | at healthy members | | messages | bytes | first detection | | all know | |\n| --- | ---: | ---: | ---: | ---: | ---: | ---: | ---: | ---: | ---: | ---: |")
 		for _, t := range c.Tallies {
-			w.line("| %s | %d | %s | %d | %s | %s | %s | %.2f s | %s | %.2f s | %s |", t.Variant,
-				t.FalsePositives, percent(float64(t.FalsePositives), float64(base.FalsePositives)),
-				t.Healthy, percent(float64(t.Healthy), float64(base.Healthy)),
-				percent(float64(t.Messages), float64(base.Messages)), percent(float64(t.Bytes), float64(base.Bytes)),
-				t.First.Seconds(), percent(t.First.Seconds(), base.First.Seconds()), t.Full.Seconds(), percent(t.Full.Seconds(), base.Full.Seconds()))
+			w.writeLine("| %s | %d | %s | %d | %s | %s | %s | %.2f s | %s | %.2f s | %s |", t.Variant,
+				t.FalsePositives, formatPercent(float64(t.FalsePositives), float64(base.FalsePositives)),
+				t.Healthy, formatPercent(float64(t.Healthy), float64(base.Healthy)),
+				formatPercent(float64(t.Messages), float64(base.Messages)), formatPercent(float64(t.Bytes), float64(base.Bytes)),
+				t.First.Seconds(), formatPercent(t.First.Seconds(), base.First.Seconds()), t.Full.Seconds(), formatPercent(t.Full.Seconds(), base.Full.Seconds()))
 		}
 	}
 	return w.err
@@ -242,23 +242,23 @@ func (r *Report) SVG(out io.Writer) error {
 		}
 	}
 	height := top + each*len(c.Tallies) + 8
-	w.line(`<svg xmlns="http://www.w3.org/2000/svg" width="%d" height="%d" font-family="sans-serif" font-size="12">`, left+width+70, height)
-	w.line(`<rect width="100%%" height="100%%" fill="#ffffff"/>`)
-	w.line(`<text x="8" y="18" font-size="14">%d members, some of them %s: in percent of SWIM (seed %d)</text>`, r.Members, c.Mode, r.Seed)
+	w.writeLine(`<svg xmlns="http://www.w3.org/2000/svg" width="%d" height="%d" font-family="sans-serif" font-size="12">`, left+width+70, height)
+	w.writeLine(`<rect width="100%%" height="100%%" fill="#ffffff"/>`)
+	w.writeLine(`<text x="8" y="18" font-size="14">%d members, some of them %s: in percent of SWIM (seed %d)</text>`, r.Members, c.Mode, r.Seed)
 	for i, b := range bars {
 		x := left + i*130
-		w.line(`<rect x="%d" y="30" width="10" height="10" fill="%s"/><text x="%d" y="39">%s</text>`, x, b.color, x+14, b.name)
+		w.writeLine(`<rect x="%d" y="30" width="10" height="10" fill="%s"/><text x="%d" y="39">%s</text>`, x, b.color, x+14, b.name)
 	}
 	for i, t := range c.Tallies {
 		y := top + i*each
-		w.line(`<text x="%d" y="%d" text-anchor="end">%s</text>`, left-8, y+each/2, html.EscapeString(t.Variant))
+		w.writeLine(`<text x="%d" y="%d" text-anchor="end">%s</text>`, left-8, y+each/2, html.EscapeString(t.Variant))
 		for j, b := range bars {
 			v := b.of(t)
-			w.line(`<rect x="%d" y="%d" width="%.1f" height="%d" fill="%s"/>`, left, y+j*bar, max(v/most*width, 1), bar-1, b.color)
-			w.line(`<text x="%.1f" y="%d" font-size="10">%s</text>`, left+v/most*width+4, y+j*bar+bar-2, percent(v, 1))
+			w.writeLine(`<rect x="%d" y="%d" width="%.1f" height="%d" fill="%s"/>`, left, y+j*bar, max(v/most*width, 1), bar-1, b.color)
+			w.writeLine(`<text x="%.1f" y="%d" font-size="10">%s</text>`, left+v/most*width+4, y+j*bar+bar-2, formatPercent(v, 1))
 		}
 	}
-	w.line(`</svg>`)
+	w.writeLine(`</svg>`)
 	return w.err
 }
 

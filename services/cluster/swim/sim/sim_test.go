@@ -29,7 +29,7 @@ func world(t *testing.T, cfg Config) *World {
 // eventful runs a simulation that includes every kind of event, and returns a hash of the run.
 func eventful(t *testing.T, seed uint64) []byte {
 	h := sha256.New()
-	cfg := lan(swim.DefaultConfig(), 24, seed)
+	cfg := lanConfig(swim.DefaultConfig(), 24, seed)
 	cfg.Loss, cfg.Trace = 0.05, h
 	w := world(t, cfg)
 	for i := range 6 {
@@ -76,7 +76,7 @@ func TestProbesFailAsTheyShould(t *testing.T) {
 		probes *= 20
 	}
 	for _, loss := range []float64{0.05, 0.10} {
-		s, err := ProbeLoss(plain(), loss, probes, 1)
+		s, err := ProbeLoss(plainConfig(), loss, probes, 1)
 		if err != nil {
 			t.Fatal(err)
 		}
@@ -86,7 +86,7 @@ func TestProbesFailAsTheyShould(t *testing.T) {
 		}
 	}
 	// The test must be sensitive enough to detect one missing helper.
-	wrong := plain()
+	wrong := plainConfig()
 	wrong.Helpers = 2
 	if s, err := ProbeLoss(wrong, 0.1, 20_000, 1); err != nil || s.Sigmas() < 3 {
 		t.Errorf("with two helpers instead of three: %.1f sigma, %v", s.Sigmas(), err)
@@ -223,7 +223,7 @@ func TestLostMessagesBuryNobody(t *testing.T) {
 
 // Indirect probes keep members alive when links fail in one direction.
 func TestOneWayLinksBuryNobody(t *testing.T) {
-	w := world(t, lan(swim.DefaultConfig(), 8, 1))
+	w := world(t, lanConfig(swim.DefaultConfig(), 8, 1))
 	w.Link = func(from, to int) float64 {
 		if from == 0 && to == 1 || from == 2 && to < 2 {
 			return 1
@@ -236,7 +236,7 @@ func TestOneWayLinksBuryNobody(t *testing.T) {
 
 // A member that cannot receive and a member that cannot send both rejoin once the network heals.
 func TestDeafAndDumbMembersComeBack(t *testing.T) {
-	w := world(t, lan(swim.DefaultConfig(), 16, 1))
+	w := world(t, lanConfig(swim.DefaultConfig(), 16, 1))
 	w.Link = func(from, to int) float64 {
 		if to == 3 || from == 5 {
 			return 1
@@ -255,7 +255,7 @@ func TestDeafAndDumbMembersComeBack(t *testing.T) {
 }
 
 func TestMembersStartAgain(t *testing.T) {
-	w := world(t, lan(swim.DefaultConfig(), 16, 1))
+	w := world(t, lanConfig(swim.DefaultConfig(), 16, 1))
 	restart := func(what string, i int, within time.Duration) {
 		t.Helper()
 		if err := w.Start(i, w.Name((i+1)%16)); err != nil {
@@ -323,7 +323,7 @@ func TestMembersStartAgain(t *testing.T) {
 }
 
 func TestChurn(t *testing.T) {
-	w := world(t, lan(swim.DefaultConfig(), 40, 1))
+	w := world(t, lanConfig(swim.DefaultConfig(), 40, 1))
 	roster := []string{w.Name(0), w.Name(1), w.Name(2)}
 	for round := range 10 { // in each 30 s round, 10% of the members crash and restart 20 s later
 		for i := range 4 {
@@ -354,7 +354,7 @@ func TestThousandsOfMembers(t *testing.T) {
 	if !soak {
 		t.Skip("takes 2 GB of memory and minutes; NODEDB_TEST_SOAK=1 runs it")
 	}
-	w := world(t, lan(swim.DefaultConfig(), 4000, 1))
+	w := world(t, lanConfig(swim.DefaultConfig(), 4000, 1))
 	w.Run(5 * time.Second)
 	w.Crash(9)
 	if !w.RunUntil(w.Now()+2*time.Minute, time.Second, w.Whole) {
@@ -365,7 +365,7 @@ func TestThousandsOfMembers(t *testing.T) {
 // Messages that arrive while a member is paused are read in order when it wakes.
 func TestPausedMembersReadWhatCame(t *testing.T) {
 	for _, how := range []Pause{Stopped, Muted} {
-		w := world(t, lan(swim.DefaultConfig(), 3, 1))
+		w := world(t, lanConfig(swim.DefaultConfig(), 3, 1))
 		w.Run(5 * time.Second)
 		w.Pause(0, how)
 		w.Step(1, swim.Drain{Draining: true})

@@ -94,7 +94,7 @@ func New(cfg Config) (*World, error) {
 		w.index[c.Member] = i
 	}
 	for i := range w.nodes {
-		if err := w.boot(i); err != nil {
+		if err := w.bootMember(i); err != nil {
 			return nil, err
 		}
 	}
@@ -106,13 +106,13 @@ func New(cfg Config) (*World, error) {
 		}
 	}
 	for i := range w.nodes {
-		w.arm(i)
+		w.scheduleTick(i)
 	}
 	return w, nil
 }
 
-// boot starts a member with its next boot epoch.
-func (w *World) boot(i int) error {
+// bootMember starts a member with its next boot epoch.
+func (w *World) bootMember(i int) error {
 	n := w.nodes[i]
 	n.epoch++
 	phase := time.Duration(0)
@@ -203,7 +203,7 @@ func (w *World) Step(i int, in swim.Input) {
 		}
 		w.send(l)
 	}
-	w.arm(i)
+	w.scheduleTick(i)
 }
 
 // send puts a message on the network.
@@ -252,8 +252,8 @@ func (w *World) deliver(l envelope) {
 	}
 }
 
-// arm schedules a member's next tick, unless an earlier tick is already scheduled.
-func (w *World) arm(i int) {
+// scheduleTick schedules a member's next tick, unless an earlier tick is already scheduled.
+func (w *World) scheduleTick(i int) {
 	n := w.nodes[i]
 	if t := n.core.Next(); n.up && n.pause != Stopped && t < n.armed {
 		n.armed = t
@@ -274,7 +274,7 @@ func (w *World) tick(i int, at time.Duration) {
 		w.Step(i, swim.Tick{})
 		return
 	}
-	w.arm(i)
+	w.scheduleTick(i)
 }
 
 // Crash stops a member without notifying the others.
@@ -286,7 +286,7 @@ func (w *World) Crash(i int) {
 // Start restarts a member that has crashed or left, with its next boot epoch. The member initially
 // knows only the names in roster.
 func (w *World) Start(i int, roster ...string) error {
-	if err := w.boot(i); err != nil {
+	if err := w.bootMember(i); err != nil {
 		return err
 	}
 	w.Step(i, swim.Roster{Members: roster})
@@ -330,7 +330,7 @@ func (w *World) Wake(i int) {
 	for _, l := range in {
 		w.deliver(l)
 	}
-	w.arm(i)
+	w.scheduleTick(i)
 }
 
 // item is an entry of the event heap. It is a function call, a message, or otherwise a tick for the
