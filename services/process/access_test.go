@@ -64,7 +64,7 @@ func TestChangesWithoutAClientAreRefused(t *testing.T) {
 			t.Fatal(err)
 		}
 		c := &cluster{p: &Process{id: Identity{Role: pki.Membership}, loop: transport.NewLoopback(transport.Direct)}, network: raftnet.New(raftnet.Config{})}
-		_, err = c.serve(t.Context(), transport.Peer{Role: string(pki.Gateway)}, wire.MembershipChange, body, nil)
+		_, err = c.servePeer(t.Context(), transport.Peer{Role: string(pki.Gateway)}, wire.MembershipChange, body, nil)
 		if refused := errors.Is(err, dberr.InsufficientPrivilege); refused == x.taken {
 			t.Errorf("%+v: %v", x.change, err)
 		}

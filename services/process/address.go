@@ -82,8 +82,8 @@ func (cfg *Cluster) ownHost(ctx context.Context, timeout time.Duration) string {
 	return ""
 }
 
-// self is the process as it is registered. Its addresses are empty while its host is unknown.
-func (c *cluster) self() catalog.Node {
+// selfNode is the process as it is registered. Its addresses are empty while its host is unknown.
+func (c *cluster) selfNode() catalog.Node {
 	host := c.advertisedHost()
 	n := catalog.Node{
 		Name: c.p.id.Node, Role: catalog.Role(c.p.id.Role), Epoch: c.p.id.Epoch, Version: product.Version,
@@ -107,10 +107,10 @@ func replaceHost(addr, host string) string {
 	return net.JoinHostPort(host, port)
 }
 
-// resolve returns the address at which to dial a node's transport. If the node may be at
+// resolveNode returns the address at which to dial a node's transport. If the node may be at
 // several, successive dials try them in turn. A wrong address is harmless, because the
 // transport checks the name in the peer's certificate.
-func (c *cluster) resolve(node string) string {
+func (c *cluster) resolveNode(node string) string {
 	searching := c.p.id.Role.Hosts(pki.Membership) && (c.p.noQuorum.Load() || !c.p.seq.Ready())
 	addrs := c.cfg.transportAddrs(node, c.catalog.Current().Node(node), searching)
 	if len(addrs) == 1 {

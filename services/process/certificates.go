@@ -43,7 +43,7 @@ func newCertificates(cfg Cluster, id Identity, dataDir string) (*certificates, e
 		own: pki.Own{Dir: filepath.Join(dataDir, ownCerts)},
 	}
 	var err error
-	if c.names, err = cfg.names(); err != nil {
+	if c.names, err = cfg.hostNames(); err != nil {
 		return nil, &UsageError{Cause: err}
 	}
 	if !id.Role.Hosts(pki.Membership) {
@@ -68,7 +68,7 @@ func newCertificates(cfg Cluster, id Identity, dataDir string) (*certificates, e
 		return nil, fmt.Errorf("certificate directory: %w", err)
 	}
 	c.files.Store(f)
-	return c, c.issue()
+	return c, c.ensureCertificate()
 }
 
 // createClusterCerts creates the cluster's certificate directory when a standalone server first becomes a
@@ -83,8 +83,8 @@ func (c *certificates) createClusterCerts() error {
 	return nil
 }
 
-// names returns the machine's host names and the configured ones.
-func (cfg *Cluster) names() (pki.Names, error) {
+// hostNames returns the machine's host names and the configured ones.
+func (cfg *Cluster) hostNames() (pki.Names, error) {
 	hosts := cfg.Names
 	if host, err := os.Hostname(); err == nil {
 		hosts = append([]string{host}, hosts...)
@@ -96,8 +96,8 @@ func (cfg *Cluster) names() (pki.Names, error) {
 	return pki.LocalNames().With(n), err
 }
 
-// issue ensures that the process has a valid certificate, signing one with the CA key if necessary.
-func (c *certificates) issue() error {
+// ensureCertificate ensures that the process has a valid certificate, signing one with the CA key if necessary.
+func (c *certificates) ensureCertificate() error {
 	f := c.files.Load()
 	fresh, err := c.own.Ensure(f, c.id.Node, c.id.Role, c.names, time.Now())
 	if err != nil {
@@ -109,9 +109,9 @@ func (c *certificates) issue() error {
 // followEvery is how often the certificate directory is reloaded.
 const followEvery = 10 * time.Second
 
-// follow periodically reloads the CAs, tokens and names, and renews the certificate. If a file
+// reloadPeriodically periodically reloads the CAs, tokens and names, and renews the certificate. If a file
 // cannot be read, it logs a warning and keeps the previous state.
-func (c *certificates) follow(ctx context.Context, env *Env) error {
+func (c *certificates) reloadPeriodically(ctx context.Context, env *Env) error {
 	t := time.NewTicker(followEvery)
 	defer t.Stop()
 	for {
@@ -132,7 +132,7 @@ func (c *certificates) reload() error {
 		return err
 	}
 	c.files.Store(f)
-	return c.issue()
+	return c.ensureCertificate()
 }
 
 // admission returns the Admission with which other processes join, or nil if this process lacks the
@@ -149,18 +149,18 @@ func (c *certificates) admission() *pki.Admission {
 	}
 }
 
-// run registers the tasks that obtain and renew the certificate.
-func (c *certificates) run(p *Process, env *Env) {
+// registerTasks registers the tasks that obtain and renew the certificate.
+func (c *certificates) registerTasks(p *Process, env *Env) {
 	env.Go(lifecycle.Boot, "ends of certificates", func(ctx context.Context) error { return c.keys.Watch(ctx, env.log) },
 		StopIn(lifecycle.Closed))
 	if c.files.Load() != nil {
-		env.Go(lifecycle.Boot, "directory of certificates", func(ctx context.Context) error { return c.follow(ctx, env) },
+		env.Go(lifecycle.Boot, "directory of certificates", func(ctx context.Context) error { return c.reloadPeriodically(ctx, env) },
 			StopIn(lifecycle.Closed))
 		return
 	}
-	j := c.joiner(p)
+	j := c.newJoiner(p)
 	env.Hold(lifecycle.WALRecovery, "join the cluster", func(ctx context.Context) error {
-		token, err := c.token()
+		token, err := c.joinToken()
 		if err != nil {
 			return err
 		}
@@ -169,7 +169,7 @@ func (c *certificates) run(p *Process, env *Env) {
 		case <-ctx.Done():
 			return context.Cause(ctx)
 		}
-		self := p.cluster.self()
+		self := p.cluster.selfNode()
 		j.Token, j.Control, j.Transport = token, self.Control, self.Transport
 		err = j.Join(ctx)
 		if errors.Is(err, dberr.DuplicateObject) && c.keys.Credentials() == nil {
@@ -181,17 +181,17 @@ func (c *certificates) run(p *Process, env *Env) {
 	env.Go(lifecycle.WALRecovery, "renewal of the certificate", j.KeepCertificate, StopIn(lifecycle.Closed))
 }
 
-func (c *certificates) joiner(p *Process) *rpcclient.Joiner {
+func (c *certificates) newJoiner(p *Process) *rpcclient.Joiner {
 	return &rpcclient.Joiner{
 		Addrs: p.cluster.memberAddrs(), Role: c.id.Role, Node: c.id.Node, Epoch: c.id.Epoch,
 		Names: c.names, Own: c.own, Keys: c.keys, Log: p.log,
 	}
 }
 
-// token returns the configured join token or, failing that, the first token in the certificate
+// joinToken returns the configured join token or, failing that, the first token in the certificate
 // directory that admits this role. It returns "" if there is none, which is fine for a process that
 // already has a certificate.
-func (c *certificates) token() (string, error) {
+func (c *certificates) joinToken() (string, error) {
 	if c.cfg.Token != "" || c.cfg.Certs == "" {
 		return c.cfg.Token, nil
 	}

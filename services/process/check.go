@@ -65,8 +65,8 @@ func (e *Env) Check(f func(context.Context) ([]rpcclient.Repair, error)) {
 // discard data derived from them. Call Repaired during Build.
 func (e *Env) Repaired(f func()) { e.p.checker.repaired = append(e.p.checker.repaired, f) }
 
-// schedule runs the check at startup and periodically afterwards.
-func (c *checker) schedule(env *Env) {
+// scheduleChecks runs the check at startup and periodically afterwards.
+func (c *checker) scheduleChecks(env *Env) {
 	if c.services == nil && c.replace == nil {
 		return
 	}
@@ -95,7 +95,7 @@ func (c *checker) run(ctx context.Context, patience time.Duration) ([]rpcclient.
 	if err != nil || c.replace == nil {
 		return found, err
 	}
-	own, err := c.catalog(ctx, patience)
+	own, err := c.checkCatalog(ctx, patience)
 	if err != nil {
 		own = append(own, rpcclient.Repair{Subject: "catalog", Problem: "it was not compared with the leader's: " + err.Error(), Action: rpcclient.NotChecked})
 	}
@@ -107,21 +107,21 @@ func (c *checker) run(ctx context.Context, patience time.Duration) ([]rpcclient.
 			forget()
 		}
 	}
-	return append(found, c.report(ctx, own)...), nil
+	return append(found, c.reportFindings(ctx, own)...), nil
 }
 
 func (c *checker) ofServices(ctx context.Context) (all []rpcclient.Repair, err error) {
 	for _, f := range c.services {
 		found, err := f(ctx)
-		if all = append(all, c.report(ctx, found)...); err != nil {
+		if all = append(all, c.reportFindings(ctx, found)...); err != nil {
 			return all, err
 		}
 	}
 	return all, nil
 }
 
-// report adds the node name to the findings, and logs and counts them.
-func (c *checker) report(ctx context.Context, found []rpcclient.Repair) []rpcclient.Repair {
+// reportFindings adds the node name to the findings, and logs and counts them.
+func (c *checker) reportFindings(ctx context.Context, found []rpcclient.Repair) []rpcclient.Repair {
 	for i, r := range found {
 		found[i].Node = c.p.id.Node
 		level := slog.LevelWarn
@@ -134,12 +134,12 @@ func (c *checker) report(ctx context.Context, found []rpcclient.Repair) []rpccli
 	return found
 }
 
-// catalog compares the process's catalog with the leader's, first by digest and, if the digests
+// checkCatalog compares the process's catalog with the leader's, first by digest and, if the digests
 // differ, record by record.
-func (c *checker) catalog(ctx context.Context, patience time.Duration) ([]rpcclient.Repair, error) {
-	leader := c.p.leader()
+func (c *checker) checkCatalog(ctx context.Context, patience time.Duration) ([]rpcclient.Repair, error) {
+	leader := c.p.leaderConn()
 	for try, doubt := 0, false; try < checkTries; try++ {
-		own, same, err := c.digest(ctx, patience, doubt)
+		own, same, err := c.compareDigests(ctx, patience, doubt)
 		switch patience = checkTime; {
 		case same || err != nil:
 			return nil, err
@@ -147,7 +147,7 @@ func (c *checker) catalog(ctx context.Context, patience time.Duration) ([]rpccli
 		case !doubt: // The leader's copy may be the one that is wrong.
 			doubt = true
 		default:
-			if found, done, err := c.fetch(ctx, rpcclient.NewMembership(leader), own); done || err != nil {
+			if found, done, err := c.fetchLeaderCatalog(ctx, rpcclient.NewMembership(leader), own); done || err != nil {
 				return found, err
 			}
 		}
@@ -155,12 +155,12 @@ func (c *checker) catalog(ctx context.Context, patience time.Duration) ([]rpccli
 	return nil, dberr.New(dberr.SchemaChanged, "the catalog keeps changing")
 }
 
-// digest returns the process's catalog at the leader's version, and whether their digests match.
+// compareDigests returns the process's catalog at the leader's version, and whether their digests match.
 // The catalog is nil if the process already has a newer version.
-func (c *checker) digest(ctx context.Context, patience time.Duration, doubt bool) (own *catalog.Snapshot, same bool, err error) {
+func (c *checker) compareDigests(ctx context.Context, patience time.Duration, doubt bool) (own *catalog.Snapshot, same bool, err error) {
 	ctx, cancel := context.WithTimeout(ctx, patience)
 	defer cancel()
-	want, err := rpcclient.NewSecurityAdmin(c.p.leader()).Digest(ctx, doubt)
+	want, err := rpcclient.NewSecurityAdmin(c.p.leaderConn()).Digest(ctx, doubt)
 	if err != nil {
 		return nil, false, err
 	}
@@ -171,9 +171,9 @@ func (c *checker) digest(ctx context.Context, patience time.Duration, doubt bool
 	return own, got == want.Whole || got == want.Public, nil
 }
 
-// fetch replaces a catalog that differs with the leader's. The result done is false if either
+// fetchLeaderCatalog replaces a catalog that differs with the leader's. The result done is false if either
 // catalog has changed in the meantime.
-func (c *checker) fetch(ctx context.Context, leader rpcclient.Membership, own *catalog.Snapshot) (found []rpcclient.Repair, done bool, err error) {
+func (c *checker) fetchLeaderCatalog(ctx context.Context, leader rpcclient.Membership, own *catalog.Snapshot) (found []rpcclient.Repair, done bool, err error) {
 	ctx, cancel := context.WithTimeout(ctx, checkTime)
 	defer cancel()
 	right, err := firstOf(ctx, leader)
@@ -199,7 +199,7 @@ func (c *checker) fetch(ctx context.Context, leader rpcclient.Membership, own *c
 		}
 		found = append(found, rpcclient.Repair{Subject: "record " + r.Place(), Problem: problem + advice, Action: action})
 	}
-	if len(found) > 0 && action == rpcclient.Repaired && !c.install(ctx, right) {
+	if len(found) > 0 && action == rpcclient.Repaired && !c.installCatalog(ctx, right) {
 		return nil, false, ctx.Err()
 	}
 	return found, true, nil
@@ -226,7 +226,7 @@ type replacement struct {
 	done chan bool // has capacity 1
 }
 
-func (c *checker) install(ctx context.Context, s *catalog.Snapshot) bool {
+func (c *checker) installCatalog(ctx context.Context, s *catalog.Snapshot) bool {
 	r := replacement{s, make(chan bool, 1)}
 	select {
 	case c.replace <- r:
@@ -236,9 +236,9 @@ func (c *checker) install(ctx context.Context, s *catalog.Snapshot) bool {
 	}
 }
 
-// follow keeps the process's catalog up to date until ctx ends. A replacement restarts the watch,
+// followCatalog keeps the process's catalog up to date until ctx ends. A replacement restarts the watch,
 // because the watch sends only changes relative to what it sent before.
-func (c *checker) follow(ctx context.Context, m rpcclient.Membership, log *slog.Logger) {
+func (c *checker) followCatalog(ctx context.Context, m rpcclient.Membership, log *slog.Logger) {
 	for ctx.Err() == nil {
 		watch, stop := context.WithCancel(ctx)
 		ended := make(chan struct{})

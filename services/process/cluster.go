@@ -78,8 +78,8 @@ func MemberSettings(role pki.Role) Settings {
 	return s
 }
 
-// configure registers the settings.
-func (c *Cluster) configure(set *config.Set) {
+// registerSettings registers the settings.
+func (c *Cluster) registerSettings(set *config.Set) {
 	var join, hosts, names string
 	set.String(&join, "join", "comma-separated control addresses of membership processes of the cluster to join")
 	set.String(&hosts, "hosts", "comma-separated name=host:port pairs with the transport addresses of nodes that are not registered yet or have moved")
@@ -90,21 +90,21 @@ func (c *Cluster) configure(set *config.Set) {
 	set.String(&names, "names", "comma-separated additional host names and IP addresses for this process's certificate")
 	c.Swim.Configure(set)
 	set.Check(func() (err error) {
-		c.Join, c.Names = list(join), list(names)
+		c.Join, c.Names = splitList(join), splitList(names)
 		c.Token = os.Getenv("NODEDB_JOIN_TOKEN")
 		c.Hosts, err = parseHosts(hosts)
 		return err
 	})
 }
 
-// list splits a setting at commas and spaces.
-func list(s string) []string {
+// splitList splits a setting at commas and spaces.
+func splitList(s string) []string {
 	return strings.FieldsFunc(s, func(r rune) bool { return r == ',' || r == ' ' })
 }
 
 func parseHosts(s string) (map[string]string, error) {
 	m := map[string]string{}
-	for _, h := range list(s) {
+	for _, h := range splitList(s) {
 		name, addr, ok := strings.Cut(h, "=")
 		if _, _, err := net.SplitHostPort(addr); !ok || err != nil {
 			return nil, fmt.Errorf("hosts: %q: want name=host:port", h)
@@ -148,9 +148,9 @@ func (p *Process) openTransport(cfg Cluster) (err error) {
 				return p.certs.keys.Server(pki.ServerOptions{Expect: peers, Protocols: []string{transport.ALPN}})
 			},
 			Client:   func() *tls.Config { return p.certs.keys.Client(peers, transport.ALPN) },
-			Identify: c.identify,
+			Identify: c.identifyPeer,
 		},
-		Resolve: c.resolve, ResetKey: reset, Logger: p.log,
+		Resolve: c.resolveNode, ResetKey: reset, Logger: p.log,
 		AlwaysHeartbeat: func(role string) bool { return exchangeHeartbeats(p.id.Role, pki.Role(role)) },
 		Datagram: func(from transport.Peer, b []byte) {
 			if d := members.Load(); d != nil {
@@ -161,7 +161,7 @@ func (p *Process) openTransport(cfg Cluster) (err error) {
 	if err != nil {
 		return fmt.Errorf("transport: %w", err)
 	}
-	if c.members, err = c.detector(); err != nil {
+	if c.members, err = c.newDetector(); err != nil {
 		return errors.Join(err, c.endpoint.Close(context.Background()))
 	}
 	members.Store(c.members)
@@ -177,19 +177,19 @@ func (p *Process) openTransport(cfg Cluster) (err error) {
 			hosted = append(hosted, catalog.Role(r))
 		}
 	}
-	c.dir = rpcclient.NewCluster(c.p.id.Node, hosted, p.loop, c.endpoint, c.catalog, c.follow)
+	c.dir = rpcclient.NewCluster(c.p.id.Node, hosted, p.loop, c.endpoint, c.catalog, c.followCatalog)
 	c.dir.LeaderTimeout = p.opts.LeaderTimeout
 	telemetry.Queue(p.registry, "client_lanes", c.dir.KeyedRequestsInFlight, nil)
-	c.endpoint.Handle(c.serve)
+	c.endpoint.Handle(c.servePeer)
 	p.cluster = c
 	return nil
 }
 
-// detector creates the failure detector of this process.
-func (c *cluster) detector() (*detector.Detector, error) {
+// newDetector creates the failure detector of this process.
+func (c *cluster) newDetector() (*detector.Detector, error) {
 	return detector.New(detector.Config{
 		Swim: cmp.Or(c.cfg.Swim, swim.DefaultConfig()), Epoch: c.p.id.Epoch, Logger: c.p.log,
-		Contact: wire.SwimContact{Member: c.p.id.Node, Role: string(c.p.id.Role), Addr: c.self().Transport},
+		Contact: wire.SwimContact{Member: c.p.id.Node, Role: string(c.p.id.Role), Addr: c.selfNode().Transport},
 	}, c.endpoint)
 }
 
@@ -197,22 +197,22 @@ func (c *cluster) detector() (*detector.Detector, error) {
 // transport.
 var peers = pki.Expect{Roles: processes}
 
-// identify returns the role and name of a connection's peer.
-func (c *cluster) identify(s tls.ConnectionState) (role, node string, err error) {
+// identifyPeer returns the role and name of a connection's peer.
+func (c *cluster) identifyPeer(s tls.ConnectionState) (role, node string, err error) {
 	id, ok := pki.PeerOf(s)
 	if !ok {
 		return "", "", dberr.New(dberr.InvalidAuthorization, "the peer presented no certificate")
 	}
-	if err := c.p.admit(id, s.PeerCertificates[0]); err != nil {
+	if err := c.p.checkNodeKey(id, s.PeerCertificates[0]); err != nil {
 		return "", "", err
 	}
 	return string(id.Role), id.Node, nil
 }
 
-// admit rejects a valid certificate whose key differs from the one registered for the node. A name
+// checkNodeKey rejects a valid certificate whose key differs from the one registered for the node. A name
 // belongs to the first key that used it. A process that has lost its data directory has also lost
 // its Raft votes and its key, and must not return under its old name.
-func (p *Process) admit(id pki.Identity, cert *x509.Certificate) error {
+func (p *Process) checkNodeKey(id pki.Identity, cert *x509.Certificate) error {
 	if p.cluster == nil {
 		return nil // The catalog is not available yet.
 	}
@@ -223,17 +223,17 @@ func (p *Process) admit(id pki.Identity, cert *x509.Certificate) error {
 	return nil
 }
 
-// run registers the cluster's startup and shutdown tasks.
-func (c *cluster) run(env *Env) {
+// registerTasks registers the cluster's startup and shutdown tasks.
+func (c *cluster) registerTasks(env *Env) {
 	if c.advertisedHost() == "" {
 		env.Hold(lifecycle.WALRecovery, "resolve a --join address", c.awaitHost)
 	}
 	c.watchQuorum(env)
-	env.follow(lifecycle.InternalBind)
+	env.followCatalog(lifecycle.InternalBind)
 	env.Go(lifecycle.InternalBind, "peers", c.maintainPeers, StopIn(lifecycle.DrainingEventPlane))
 	env.Go(lifecycle.InternalBind, "failure detector", c.runDetector, StopIn(lifecycle.DrainingEventPlane))
 	env.Go(lifecycle.InternalBind, "silence", c.watchHeartbeats, StopIn(lifecycle.DrainingEventPlane))
-	env.Go(lifecycle.InternalBind, "announcement", c.announce, StopIn(lifecycle.DrainingControlPlane))
+	env.Go(lifecycle.InternalBind, "announcement", c.announceDraining, StopIn(lifecycle.DrainingControlPlane))
 	if c.p.id.Role.Hosts(pki.Frontend) && !c.p.id.Role.Hosts(pki.Gateway) {
 		env.Go(lifecycle.InternalBind, "open sessions", c.dir.RenewSessions, StopIn(lifecycle.DrainingEventPlane))
 	}
@@ -244,7 +244,7 @@ func (c *cluster) run(env *Env) {
 		c.awaitOthers(env)
 	}
 	env.Drain(lifecycle.DrainingControlPlane, "requests of other processes", c.endpoint.Drain)
-	env.Drain(lifecycle.DrainingEventPlane, "leaving", c.leave)
+	env.Drain(lifecycle.DrainingEventPlane, "leaving", c.leaveCluster)
 	env.Drain(lifecycle.Closed, "transport", func(ctx context.Context) error {
 		c.network.Close()
 		return c.endpoint.Close(ctx)
@@ -274,7 +274,7 @@ func (c *cluster) awaitOthers(env *Env) {
 	// Shards are created once enough storage processes have joined. Each shard then needs a quorum
 	// of live replicas.
 	await(rpcclient.AwaitsStorage, func(s *catalog.Snapshot) bool {
-		return len(s.Shards()) > 0 && !slices.ContainsFunc(s.Shards(), func(sh catalog.Shard) bool { return !quorum(sh.Replicas, c.members.State) })
+		return len(s.Shards()) > 0 && !slices.ContainsFunc(s.Shards(), func(sh catalog.Shard) bool { return !hasQuorum(sh.Replicas, c.members.State) })
 	})
 	if c.p.id.Role == pki.Frontend {
 		await(rpcclient.AwaitsGateway, func(s *catalog.Snapshot) bool {
@@ -285,8 +285,8 @@ func (c *cluster) awaitOthers(env *Env) {
 	}
 }
 
-// quorum reports whether a majority of the replicas are on live processes.
-func quorum(replicas []string, state func(string) liveness.State) bool {
+// hasQuorum reports whether a majority of the replicas are on live processes.
+func hasQuorum(replicas []string, state func(string) liveness.State) bool {
 	alive := 0
 	for _, r := range replicas {
 		if state(r) == liveness.Alive {
@@ -296,9 +296,9 @@ func quorum(replicas []string, state func(string) liveness.State) bool {
 	return alive > len(replicas)/2
 }
 
-// announce notifies the cluster as soon as shutdown is requested, so that other processes can
+// announceDraining notifies the cluster as soon as shutdown is requested, so that other processes can
 // switch away while this one still serves.
-func (c *cluster) announce(ctx context.Context) error {
+func (c *cluster) announceDraining(ctx context.Context) error {
 	select {
 	case <-c.p.bus.Signal():
 	case <-ctx.Done(): // This happens only after the signal.
@@ -307,7 +307,7 @@ func (c *cluster) announce(ctx context.Context) error {
 	patient, cancel := context.WithCancel(lifecycle.Hard(ctx))
 	defer cancel()
 	defer context.AfterFunc(ctx, func() { time.AfterFunc(leaveTimeout, cancel) })()
-	if err := c.register(patient, catalog.Draining); err != nil {
+	if err := c.registerNode(patient, catalog.Draining); err != nil {
 		c.p.log.Info("could not notify the cluster that this process is stopping", "error", err)
 	}
 	return nil
@@ -317,15 +317,15 @@ func (c *cluster) announce(ctx context.Context) error {
 // leaving.
 const leaveTimeout = 300 * time.Millisecond
 
-// leave registers that this process has left the cluster. The metadata leader decides whether that
+// leaveCluster registers that this process has left the cluster. The metadata leader decides whether that
 // is permanent.
-func (c *cluster) leave(ctx context.Context) error {
+func (c *cluster) leaveCluster(ctx context.Context) error {
 	if c.p.id.Role.Hosts(pki.Membership) || c.p.bus.Reason() != nil {
 		return nil
 	}
 	ctx, cancel := context.WithTimeout(ctx, leaveTimeout)
 	defer cancel()
-	if err := c.register(ctx, catalog.Left); err != nil {
+	if err := c.registerNode(ctx, catalog.Left); err != nil {
 		c.p.log.Info("could not notify the cluster that this process has stopped", "error", err)
 	}
 	return nil
@@ -361,19 +361,19 @@ func (c *cluster) keepRegistered(ctx context.Context) error {
 			continue
 		}
 		c.p.log.Info("this process is not in the catalog; joining again")
-		if err := c.register(ctx, catalog.Serving); err != nil && ctx.Err() == nil {
+		if err := c.registerNode(ctx, catalog.Serving); err != nil && ctx.Err() == nil {
 			return err
 		}
 	}
 }
 
-// register reports this process's state and addresses to the membership processes.
-func (c *cluster) register(ctx context.Context, state catalog.NodeState) error {
-	j := c.p.certs.joiner(c.p)
+// registerNode reports this process's state and addresses to the membership processes.
+func (c *cluster) registerNode(ctx context.Context, state catalog.NodeState) error {
+	j := c.p.certs.newJoiner(c.p)
 	if len(j.Addrs) == 0 || j.Keys.Credentials() == nil || c.advertisedHost() == "" {
 		return nil // This is the only member, or the process never joined.
 	}
-	self := c.self()
+	self := c.selfNode()
 	j.Control, j.Transport, j.State = self.Control, self.Transport, state
 	return j.Join(ctx)
 }
@@ -389,8 +389,8 @@ func (c *cluster) memberAddrs() []string {
 	return addrs
 }
 
-// follow tries the members in random order, and watches the catalog on the first one that sends it.
-func (c *cluster) follow(ctx context.Context, f func(*catalog.Snapshot) error) error {
+// followCatalog tries the members in random order, and watches the catalog on the first one that sends it.
+func (c *cluster) followCatalog(ctx context.Context, f func(*catalog.Snapshot) error) error {
 	addrs := c.memberAddrs()
 	rand.Shuffle(len(addrs), func(i, j int) { addrs[i], addrs[j] = addrs[j], addrs[i] })
 	var err error = dberr.New(dberr.CannotConnectNow, "no membership process is known")
@@ -500,8 +500,8 @@ func (c *cluster) awaitCatalogVersion(ctx context.Context, body []byte) error {
 	return err
 }
 
-// serve handles a request from another process, if its role is allowed to make it.
-func (c *cluster) serve(ctx context.Context, peer transport.Peer, m wire.Method, body []byte, part func([]byte) error) ([]byte, error) {
+// servePeer handles a request from another process, if its role is allowed to make it.
+func (c *cluster) servePeer(ctx context.Context, peer transport.Peer, m wire.Method, body []byte, part func([]byte) error) ([]byte, error) {
 	if !c.mayCall(pki.Role(peer.Role), m) {
 		return nil, dberr.New(dberr.InsufficientPrivilege, "a %s process may not call method %d of a %s process", peer.Role, m, c.p.id.Role)
 	}

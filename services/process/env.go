@@ -61,8 +61,8 @@ var errGoexit = errors.New("the goroutine exited without returning")
 // Hold runs f in phase p, and keeps the phase from passing until f returns. An error from f fails
 // startup. The context of f ends when startup fails or shutdown begins.
 func (e *Env) Hold(p lifecycle.Phase, name string, f func(context.Context) error) {
-	gate := e.p.seq.Register(p, e.label(name))
-	task := e.p.bus.Register(lifecycle.DrainOf(p), e.label(name))
+	gate := e.p.seq.Register(p, e.taskLabel(name))
+	task := e.p.bus.Register(lifecycle.DrainOf(p), e.taskLabel(name))
 	go func() {
 		defer gate.Drop()
 		ctx, cancel := e.p.startupContext(task.Context())
@@ -72,10 +72,10 @@ func (e *Env) Hold(p lifecycle.Phase, name string, f func(context.Context) error
 			gate.Fail(err)
 			return
 		}
-		err := call(ctx, f)
+		err := callRecovering(ctx, f)
 		task.End(nil)
 		if err != nil {
-			gate.Fail(e.failure(name, err))
+			gate.Fail(e.wrapTaskError(name, err))
 			return
 		}
 		gate.Fire()
@@ -100,7 +100,7 @@ func (e *Env) Go(p lifecycle.Phase, name string, f func(context.Context) error, 
 	for _, opt := range opts {
 		opt(&o)
 	}
-	task := e.p.bus.Register(o.drain, e.label(name))
+	task := e.p.bus.Register(o.drain, e.taskLabel(name))
 	go func() {
 		ctx, cancel := e.p.startupContext(task.Context())
 		err := e.p.seq.Await(ctx, p)
@@ -109,9 +109,9 @@ func (e *Env) Go(p lifecycle.Phase, name string, f func(context.Context) error, 
 			task.End(nil)
 			return
 		}
-		err = call(task.Context(), f)
+		err = callRecovering(task.Context(), f)
 		if err != nil && task.Context().Err() == nil {
-			e.p.fail(e.failure(name, err))
+			e.p.fail(e.wrapTaskError(name, err))
 		}
 		task.End(err)
 	}()
@@ -121,13 +121,13 @@ func (e *Env) Go(p lifecycle.Phase, name string, f func(context.Context) error, 
 // the phase's budget is used up. If the phase has already begun, Drain returns false and f never
 // runs.
 func (e *Env) Drain(d lifecycle.Drain, name string, f func(context.Context) error) bool {
-	return e.p.bus.OnDrain(d, e.label(name), f)
+	return e.p.bus.OnDrain(d, e.taskLabel(name), f)
 }
 
 // Leave runs f before the phases of a graceful shutdown, while all services still work. See
 // lifecycle.Bus.OnLeave.
 func (e *Env) Leave(name string, f func(context.Context) error) bool {
-	return e.p.bus.OnLeave(e.label(name), f)
+	return e.p.bus.OnLeave(e.taskLabel(name), f)
 }
 
 // Await returns when phase p has passed.
@@ -143,7 +143,7 @@ func (e *Env) Ready() bool { return e.p.seq.Ready() && !e.p.bus.Draining() && e.
 
 // Unavailable returns an error while the process cannot reach a quorum of the metadata
 // group, and nil otherwise. The process keeps running and recovers by itself.
-func (e *Env) Unavailable() error { return e.p.unavailable() }
+func (e *Env) Unavailable() error { return e.p.unavailableReason() }
 
 // LeaderTimeout is how long a request waits for a shard to have a leader before it fails.
 func (e *Env) LeaderTimeout() time.Duration { return e.p.opts.LeaderTimeout }
@@ -173,7 +173,7 @@ func (e *Env) Directory() rpcclient.Directory {
 // to date from the MetadataReplay phase on. Call Catalog during Build.
 func (e *Env) Catalog() *catalog.Follower {
 	if e.p.cluster == nil {
-		e.p.following.Do(func() { e.follow(lifecycle.MetadataReplay) })
+		e.p.following.Do(func() { e.followCatalog(lifecycle.MetadataReplay) })
 	}
 	return &e.p.catalog
 }
@@ -181,11 +181,11 @@ func (e *Env) Catalog() *catalog.Follower {
 // Registries returns the access control registries, which all services of the process share.
 func (e *Env) Registries() *security.Registries { return e.p.registries }
 
-// follow keeps the catalog up to date, starting after the given phase.
-func (e *Env) follow(from lifecycle.Phase) {
+// followCatalog keeps the catalog up to date, starting after the given phase.
+func (e *Env) followCatalog(from lifecycle.Phase) {
 	e.p.checker.replace = make(chan replacement)
 	e.Go(from, "catalog watch", func(ctx context.Context) error {
-		e.p.checker.follow(ctx, e.Directory().Membership(), e.Logger())
+		e.p.checker.followCatalog(ctx, e.Directory().Membership(), e.Logger())
 		return nil
 	}, StopIn(lifecycle.DrainingEventPlane))
 }
@@ -216,7 +216,7 @@ const registerTimeout = 5 * time.Second
 func (e *Env) Register(ctx context.Context, self catalog.Node) error {
 	ctx, cancel := context.WithTimeout(ctx, registerTimeout)
 	defer cancel()
-	j := e.p.certs.joiner(e.p)
+	j := e.p.certs.newJoiner(e.p)
 	j.Control, j.Transport = self.Control, self.Transport
 	return j.Join(ctx)
 }
@@ -233,7 +233,7 @@ func (e *Env) Spread(ctx context.Context, version uint64) {
 // WALRecovery phase has passed, because startup may have to wait for a name to resolve.
 func (e *Env) Self() catalog.Node {
 	if c := e.p.cluster; c != nil {
-		return c.self()
+		return c.selfNode()
 	}
 	return catalog.Node{Name: e.Node(), Role: catalog.RoleAll}
 }
@@ -298,9 +298,9 @@ func (e *Env) Admission() *pki.Admission { return e.p.certs.admission() }
 // needs an entry in the methods table of package control.
 func (e *Env) Control(f func(grpc.ServiceRegistrar)) { e.p.control.Register(f) }
 
-func (e *Env) label(name string) string { return e.service + ": " + name }
+func (e *Env) taskLabel(name string) string { return e.service + ": " + name }
 
-func (e *Env) failure(task string, err error) error {
+func (e *Env) wrapTaskError(task string, err error) error {
 	var p *PanicError
 	if errors.As(err, &p) {
 		e.log.Error("task panicked", "task", task, "panic", p.Value, "stack", string(p.Stack))
@@ -308,8 +308,8 @@ func (e *Env) failure(task string, err error) error {
 	return &TaskError{Service: e.service, Task: task, Cause: err}
 }
 
-// call runs f, and converts a panic or a call of runtime.Goexit to an error.
-func call(ctx context.Context, f func(context.Context) error) (err error) {
+// callRecovering runs f, and converts a panic or a call of runtime.Goexit to an error.
+func callRecovering(ctx context.Context, f func(context.Context) error) (err error) {
 	done := make(chan error, 1)
 	go func() {
 		err := errGoexit

@@ -79,7 +79,7 @@ func (c *Settings) Configure(set *config.Set) {
 	set.String(&from, "scrape-from", "comma-separated networks that may read health checks and metrics without a password; local: the networks of this machine")
 	set.String(&passwordFile, "scrape-password-file", "file with a password that lets any machine read health checks, metrics and profiles")
 	set.Check(func() (err error) {
-		c.Gate, err = telemetry.ParseGate(list(from), passwordFile)
+		c.Gate, err = telemetry.ParseGate(splitList(from), passwordFile)
 		return err
 	})
 	set.String(&c.Control, "control", "listen address of the gRPC control interface, which reports health and startup progress; empty: disabled")
@@ -112,9 +112,9 @@ func (c *Settings) Configure(set *config.Set) {
 		if c.Role == "" {
 			set.Bool(&c.Open, "cluster", "run as a cluster node that other processes can join at --advertise")
 		}
-		c.Cluster.configure(set)
+		c.Cluster.registerSettings(set)
 		if c.Role == "" {
-			set.Check(c.open)
+			set.Check(c.chooseMode)
 		}
 	}
 	set.Check(func() error {
@@ -125,9 +125,9 @@ func (c *Settings) Configure(set *config.Set) {
 	})
 }
 
-// open decides whether a process that runs all services is standalone or a cluster node, and
+// chooseMode decides whether a process that runs all services is standalone or a cluster node, and
 // adjusts the settings accordingly.
-func (c *Settings) open() error {
+func (c *Settings) chooseMode() error {
 	joins := len(c.Cluster.Join) > 0
 	if !c.Open && !joins {
 		c.Cluster = nil
@@ -233,7 +233,7 @@ func Command(spec Spec, services ...Service) *cobra.Command {
 		if err != nil {
 			return &UsageError{Cause: err}
 		}
-		return run(cmd.Context(), opts, spec.Ready, services)
+		return runUntilStopped(cmd.Context(), opts, spec.Ready, services)
 	}
 	return cmd
 }
@@ -243,9 +243,9 @@ func Command(spec Spec, services ...Service) *cobra.Command {
 // ballast a process with a few megabytes of live data would collect many times per second.
 const heapFloor = 32 << 20
 
-// run starts the services and waits until they have stopped. The first SIGINT or SIGTERM, or the
+// runUntilStopped starts the services and waits until they have stopped. The first SIGINT or SIGTERM, or the
 // end of ctx, begins a graceful shutdown. A second signal stops waiting for tasks.
-func run(ctx context.Context, opts Options, ready func(context.Context, *Process) error, services []Service) error {
+func runUntilStopped(ctx context.Context, opts Options, ready func(context.Context, *Process) error, services []Service) error {
 	if ctx == nil {
 		ctx = context.Background()
 	}

@@ -48,12 +48,12 @@ func (e *Env) Overview(ctx context.Context) (*rpcclient.Overview, error) {
 	return nil, failure
 }
 
-func (p *Process) dial(addr string, who pki.Expect) (*grpc.ClientConn, error) {
+func (p *Process) dialControl(addr string, who pki.Expect) (*grpc.ClientConn, error) {
 	return rpcclient.DialControl(addr, credentials.NewTLS(p.Keys().Client(who)))
 }
 
 func (p *Process) overviewAt(ctx context.Context, addr string) (*rpcclient.Overview, error) {
-	conn, err := p.dial(addr, pki.Expect{Roles: []pki.Role{pki.Membership}})
+	conn, err := p.dialControl(addr, pki.Expect{Roles: []pki.Role{pki.Membership}})
 	if err != nil {
 		return nil, err
 	}
@@ -87,7 +87,7 @@ func (p *Process) addNodeStatuses(ctx context.Context, nodes []rpcclient.NodeOve
 }
 
 func (p *Process) fetchNodeStatus(ctx context.Context, n *rpcclient.NodeOverview) error {
-	conn, err := p.dial(n.Control, pki.Expect{Node: n.Name})
+	conn, err := p.dialControl(n.Control, pki.Expect{Node: n.Name})
 	if err != nil {
 		return err
 	}

@@ -25,9 +25,9 @@ const (
 )
 
 // Steward returns a client for the security admin API of the metadata leader.
-func (e *Env) Steward() rpcclient.SecurityAdmin { return rpcclient.NewSecurityAdmin(e.p.leader()) }
+func (e *Env) Steward() rpcclient.SecurityAdmin { return rpcclient.NewSecurityAdmin(e.p.leaderConn()) }
 
-func (p *Process) leader() rpcclient.Conn {
+func (p *Process) leaderConn() rpcclient.Conn {
 	if p.cluster == nil {
 		return p.loop.Conn()
 	}
@@ -118,7 +118,7 @@ func (p *Process) renewLease(ctx context.Context, length time.Duration) error {
 	asked := time.Now()
 	ctx, cancel := context.WithTimeout(ctx, length/2)
 	defer cancel()
-	version, err := rpcclient.NewSecurityAdmin(p.leader()).Version(ctx)
+	version, err := rpcclient.NewSecurityAdmin(p.leaderConn()).Version(ctx)
 	if err == nil {
 		_, err = p.catalog.AtLeast(ctx, version)
 	}

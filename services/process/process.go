@@ -121,41 +121,41 @@ func Start(opts Options, services ...Service) (*Process, error) {
 	registerMetrics(p)
 	p.checker = newChecker(p)
 	p.memory = newQueryMemory(opts.QueryMemory, p.registry)
-	p.troubles = append(p.troubles, p.memory.Short, p.unavailable)
-	probes := telemetry.Probes{Startup: p.seq.Snapshot, Draining: p.bus.Draining, Unavailable: p.unavailable, Gatherer: p.registry, Gate: opts.Gate}
+	p.troubles = append(p.troubles, p.memory.Short, p.unavailableReason)
+	probes := telemetry.Probes{Startup: p.seq.Snapshot, Draining: p.bus.Draining, Unavailable: p.unavailableReason, Gatherer: p.registry, Gate: opts.Gate}
 	p.http, p.scrape = telemetry.NewServer(opts.Metrics, probes), telemetry.NewServer(opts.Scrape, probes)
 	p.http.Profiles()
 	var names []string
 	for _, s := range services {
 		names = append(names, s.Name())
 	}
-	if err := p.boot(); err != nil {
+	if err := p.openDataDir(); err != nil {
 		return nil, err
 	}
-	p.control = control.New(control.Config{Addr: opts.Control, Keys: p.Keys(), Admit: p.admit, Gate: opts.Gate}, control.Probes{
-		Startup: p.seq.Snapshot, Draining: p.bus.Draining, Unavailable: p.unavailable,
+	p.control = control.New(control.Config{Addr: opts.Control, Keys: p.Keys(), Admit: p.checkNodeKey, Gate: opts.Gate}, control.Probes{
+		Startup: p.seq.Snapshot, Draining: p.bus.Draining, Unavailable: p.unavailableReason,
 		Services: names, Drain: p.Shutdown, Troubles: p.describeTroubles,
 	})
 	telemetry.Queue(p.registry, "control_calls", p.control.Calls, nil)
-	base := p.env("process")
+	base := p.newEnv("process")
 	if opts.Cluster != nil {
 		if err := p.openTransport(*opts.Cluster); err != nil {
-			return nil, errors.Join(err, p.abandon(err))
+			return nil, errors.Join(err, p.abortStartup(err))
 		}
 		p.registry.MustRegister(p.certs.keys)
-		p.certs.run(p, base)
-		p.cluster.run(base)
+		p.certs.registerTasks(p, base)
+		p.cluster.registerTasks(base)
 		p.keepLease(base)
 	}
 	if opts.Metrics != "" {
 		if err := p.http.Listen(); err != nil {
-			return nil, errors.Join(err, p.abandon(err))
+			return nil, errors.Join(err, p.abortStartup(err))
 		}
 		base.Go(lifecycle.Boot, "health and metrics", p.http.Serve, StopIn(lifecycle.Closed))
 	}
 	if opts.Scrape != "" {
 		if err := p.scrape.Listen(); err != nil {
-			return nil, errors.Join(err, p.abandon(err))
+			return nil, errors.Join(err, p.abortStartup(err))
 		}
 		if len(opts.Gate.From) == 0 && opts.Gate.Password == "" {
 			p.log.Warn("--scrape serves only this machine: allow networks with --scrape-from, or set --scrape-password-file")
@@ -164,17 +164,17 @@ func Start(opts Options, services ...Service) (*Process, error) {
 	}
 	if opts.Control != "" {
 		if err := p.control.Listen(); err != nil {
-			return nil, errors.Join(err, p.abandon(err))
+			return nil, errors.Join(err, p.abortStartup(err))
 		}
 		base.Go(lifecycle.Boot, "control", p.control.Serve, StopIn(lifecycle.Closed))
 	}
 	for _, s := range services {
-		if err := build(s, p.env(s.Name())); err != nil {
+		if err := buildService(s, p.newEnv(s.Name())); err != nil {
 			err = fmt.Errorf("%s: %w", s.Name(), err)
-			return nil, errors.Join(err, p.abandon(err))
+			return nil, errors.Join(err, p.abortStartup(err))
 		}
 	}
-	p.checker.schedule(base)
+	p.checker.scheduleChecks(base)
 	go p.watchStartup()
 	p.seq.Start()
 	return p, nil
@@ -183,8 +183,8 @@ func Start(opts Options, services ...Service) (*Process, error) {
 // firstNode is the default name of a standalone server and of the first node of a cluster.
 const firstNode = "n1"
 
-// boot locks the data directory and loads or creates the process's identity.
-func (p *Process) boot() error {
+// openDataDir locks the data directory and loads or creates the process's identity.
+func (p *Process) openDataDir() error {
 	p.id = Identity{Node: p.opts.Node, Role: p.opts.Role, Epoch: 1}
 	first := p.id.Node == "" && p.id.Role == "" && (p.opts.Cluster == nil || len(p.opts.Cluster.Join) == 0)
 	if p.opts.DataDir == "" {
@@ -197,7 +197,7 @@ func (p *Process) boot() error {
 	if p.opts.Role != "" && p.opts.Node == "" {
 		number = containerNumber(string(p.opts.Role) + "-svc")
 	}
-	lock, err := p.lock(number)
+	lock, err := p.lockDataDir(number)
 	if err != nil {
 		return err
 	}
@@ -220,8 +220,8 @@ func (p *Process) boot() error {
 	return nil
 }
 
-// lock locks the data directory. With Claim, it prefers the subdirectory with the given number.
-func (p *Process) lock(number int) (lock *os.File, err error) {
+// lockDataDir locks the data directory. With Claim, it prefers the subdirectory with the given number.
+func (p *Process) lockDataDir(number int) (lock *os.File, err error) {
 	if !p.opts.Claim {
 		return lockOwn(p.opts.DataDir)
 	}
@@ -229,13 +229,13 @@ func (p *Process) lock(number int) (lock *os.File, err error) {
 	return lock, err
 }
 
-// build calls the service's Build method and converts a panic to an error.
-func build(s Service, env *Env) error {
-	return call(context.Background(), func(context.Context) error { return s.Build(env) })
+// buildService calls the service's Build method and converts a panic to an error.
+func buildService(s Service, env *Env) error {
+	return callRecovering(context.Background(), func(context.Context) error { return s.Build(env) })
 }
 
-// abandon cleans up after a startup that failed in Build.
-func (p *Process) abandon(err error) error {
+// abortStartup cleans up after a startup that failed in Build.
+func (p *Process) abortStartup(err error) error {
 	p.seq.Fail(err)
 	p.bus.Shutdown(err)
 	p.bus.Wait()
@@ -243,7 +243,7 @@ func (p *Process) abandon(err error) error {
 	return errors.Join(p.http.Close(), p.scrape.Close())
 }
 
-func (p *Process) env(service string) *Env {
+func (p *Process) newEnv(service string) *Env {
 	return &Env{p: p, service: service, log: p.log.With("service", service)}
 }
 
@@ -349,7 +349,7 @@ func (p *Process) Advertised() string {
 	if p.cluster == nil {
 		return ""
 	}
-	return p.cluster.self().Control
+	return p.cluster.selfNode().Control
 }
 
 // describeTroubles returns the current problems of the running process. Each has advice on a second

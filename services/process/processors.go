@@ -38,12 +38,12 @@ func oneOfMany(most int) fitting { return fitting{most: most, now: most, busy: 0
 // client. Handoffs between goroutines are faster on one processor, as long as it is not saturated.
 func forOne(most int) fitting { return fitting{most: most, now: most, busy: 0.95, calm: 0.9} }
 
-// all selects all available processors.
-func (f *fitting) all() { f.now, f.peak, f.looks = f.most, 0, 0 }
+// useAllProcessors selects all available processors.
+func (f *fitting) useAllProcessors() { f.now, f.peak, f.looks = f.most, 0, 0 }
 
-// apply sets GOMAXPROCS to now, or to the default if now was the maximum. It also reads the maximum
+// setMaxProcs sets GOMAXPROCS to now, or to the default if now was the maximum. It also reads the maximum
 // again, because Go stops tracking changes to the CPU limit once GOMAXPROCS is set explicitly.
-func (f *fitting) apply() {
+func (f *fitting) setMaxProcs() {
 	all := f.now == f.most
 	runtime.SetDefaultGOMAXPROCS()
 	f.most = runtime.GOMAXPROCS(0)
@@ -54,8 +54,8 @@ func (f *fitting) apply() {
 	runtime.GOMAXPROCS(f.now)
 }
 
-// next updates now from a sample, in which used processors were busy on average.
-func (f *fitting) next(used float64) {
+// recordSample updates now from a sample, in which used processors were busy on average.
+func (f *fitting) recordSample(used float64) {
 	if used >= f.busy*float64(f.now) {
 		f.now, f.peak, f.looks = min(2*f.now, f.most), 0, 0
 		return
@@ -105,12 +105,12 @@ func fitProcessors(ctx context.Context, requests func() time.Duration) {
 		now, nowUsed, nowAsked := time.Now(), processorTime(), requests()
 		had, took := f.now, now.Sub(at)
 		if nowAsked-asked > took {
-			f.all()
+			f.useAllProcessors()
 		} else {
-			f.next(float64(nowUsed-used) / float64(took))
+			f.recordSample(float64(nowUsed-used) / float64(took))
 		}
 		if f.now != had || looks == limitEvery {
-			f.apply()
+			f.setMaxProcs()
 			looks = 0
 		}
 		at, used, asked = now, nowUsed, nowAsked

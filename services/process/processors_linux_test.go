@@ -47,7 +47,7 @@ func TestProcessorsFollowTheLimit(t *testing.T) {
 	} {
 		limit(step.cpus)
 		f.now = step.now
-		f.apply()
+		f.setMaxProcs()
 		if got := runtime.GOMAXPROCS(0); got != step.has || f.now != step.has || f.most != step.most {
 			t.Errorf("%s: %d processors, %+v; want %d of %d", step.name, got, f, step.has, step.most)
 		}

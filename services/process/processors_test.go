@@ -25,7 +25,7 @@ func TestProcessorsFollowUse(t *testing.T) {
 		{0.7, 20, 1},
 	} {
 		for range step.looks {
-			f.next(step.used)
+			f.recordSample(step.used)
 		}
 		if f.now != step.want {
 			t.Errorf("after %d looks at %.2f: got %d, want %d", step.looks, step.used, f.now, step.want)
@@ -38,22 +38,22 @@ func TestProcessorsFollowUse(t *testing.T) {
 func TestProcessorsForOneClient(t *testing.T) {
 	f := forOne(4)
 	for range fitLater {
-		f.next(0.8)
+		f.recordSample(0.8)
 	}
 	if f.now != 1 {
 		t.Fatalf("a lone client that takes 0.8 of a processor: got %d, want 1", f.now)
 	}
-	f.next(0.94)
+	f.recordSample(0.94)
 	if f.now != 1 {
 		t.Errorf("at 0.94: got %d, want 1", f.now)
 	}
-	f.next(0.97)
+	f.recordSample(0.97)
 	if f.now != 2 {
 		t.Errorf("at 0.97: got %d, want 2", f.now)
 	}
-	f.all()
+	f.useAllProcessors()
 	for range 100 {
-		f.next(3.5)
+		f.recordSample(3.5)
 	}
 	if f.now != 4 {
 		t.Errorf("where 3.5 are used of all: got %d, want 4", f.now)

@@ -25,8 +25,8 @@ const (
 var errNoQuorum = dberr.New(dberr.CannotConnectNow, "the process cannot reach a quorum of the metadata group").
 	WithHint("Start the membership processes that are down, or repair the network between them and this process. Restarting this process does not help.")
 
-// unavailable returns why a process that has started cannot do its work at the moment.
-func (p *Process) unavailable() error {
+// unavailableReason returns why a process that has started cannot do its work at the moment.
+func (p *Process) unavailableReason() error {
 	if p.noQuorum.Load() {
 		return errNoQuorum
 	}

@@ -30,7 +30,7 @@ func (e *Env) Secrets(ctx context.Context, superuser string) (whole *catalog.Sna
 }
 
 func (p *Process) secretsAt(ctx context.Context, addr, superuser string, version uint64) (*catalog.Snapshot, error) {
-	conn, err := p.dial(addr, pki.Expect{Roles: []pki.Role{pki.Membership}})
+	conn, err := p.dialControl(addr, pki.Expect{Roles: []pki.Role{pki.Membership}})
 	if err != nil {
 		return nil, err
 	}
