@@ -36,8 +36,8 @@ type Probes struct {
 	Unavailable func() error
 }
 
-// ready reports whether a process whose startup is at snap should be sent work.
-func (p *Probes) ready(snap lifecycle.Snapshot) bool {
+// isReady reports whether a process whose startup is at snap should be sent work.
+func (p *Probes) isReady(snap lifecycle.Snapshot) bool {
 	return snap.Ready && !p.Draining() && (p.Unavailable == nil || p.Unavailable() == nil)
 }
 
@@ -151,7 +151,7 @@ func (s *Server) Close() { s.grpc.Stop() }
 // Changed recomputes the health status and notifies its watchers.
 func (s *Server) Changed() {
 	status := healthpb.HealthCheckResponse_NOT_SERVING
-	if s.probes.ready(s.probes.Startup()) {
+	if s.probes.isReady(s.probes.Startup()) {
 		status = healthpb.HealthCheckResponse_SERVING
 	}
 	s.health.SetServingStatus("", status)
@@ -170,7 +170,7 @@ func (s *Server) Drain(context.Context, *lifecyclev1.DrainRequest) (*lifecyclev1
 func (s *Server) Get(context.Context, *lifecyclev1.GetRequest) (*lifecyclev1.GetResponse, error) {
 	snap := s.probes.Startup()
 	r := &lifecyclev1.GetResponse{
-		Phase: snap.Phase, Ready: s.probes.ready(snap), Draining: s.probes.Draining(), Error: snap.Error,
+		Phase: snap.Phase, Ready: s.probes.isReady(snap), Draining: s.probes.Draining(), Error: snap.Error,
 	}
 	r.TimeMicros = clock.Now().UnixMicro()
 	if s.probes.Troubles != nil {
