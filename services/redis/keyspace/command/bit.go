@@ -11,7 +11,7 @@ import (
 
 // Bit 0 is the most significant bit of a string's first byte.
 func init() {
-	register("bitmap", []Spec{
+	registerCommands("bitmap", []Spec{
 		{Name: "setbit", Arity: 4, Does: Reads | Grows, Keys: oneKey, Run: setbit, Summary: "Sets a bit of a string, and returns what it was."},
 		{Name: "getbit", Arity: 3, Does: Reads, Keys: oneKey, Run: getbit, Summary: "Returns a bit of a string."},
 		{Name: "bitcount", Arity: -2, Does: Reads, Keys: oneKey, Run: bitcount, Summary: "Counts the bits of a string that are 1."},
@@ -45,7 +45,7 @@ func putBit(b []byte, i int, bit byte) { b[i/8] ^= (bitAt(b, i) ^ bit) << (7 - i
 
 func getbit(c *Call) {
 	if i, ok := c.bitOffset(c.Args[2], 1); ok {
-		if b, ok := c.stringOf(c.read(c.Args[1])); ok {
+		if b, ok := c.stringOf(c.getForRead(c.Args[1])); ok {
 			c.Int(int64(bitAt(b, i)))
 		}
 	}
@@ -69,7 +69,7 @@ func setbit(c *Call) {
 	}
 	old := bitAt(b, i)
 	if c.Int(int64(old)); old != byte(bit) || i/8 >= len(b) {
-		putBit(c.lengthen(key, o, i/8+1).Bytes, i, byte(bit))
+		putBit(c.padString(key, o, i/8+1).Bytes, i, byte(bit))
 		c.DB.Changed(key)
 		c.DB.Notify(keyspace.StringEvents, "setbit", key)
 	}
@@ -94,7 +94,7 @@ func bitSpan(b []byte, first, last, unit int64) (from, to int) {
 }
 
 func bitcount(c *Call) {
-	o := c.read(c.Args[1])
+	o := c.getForRead(c.Args[1])
 	b, ok := c.stringOf(o)
 	switch {
 	case !ok:
@@ -151,13 +151,13 @@ func (c *Call) bitposSpan(b []byte) (from, to int, ok bool) {
 		c.Error(errSyntax)
 	}
 	if ok && len(c.Args) > 3 {
-		first, ok = c.integer(3)
+		first, ok = c.parseIntArg(3)
 	}
 	if ok {
 		unit, ok = c.bitUnit(5)
 	}
 	if ok && len(c.Args) > 4 {
-		last, ok = c.integer(4)
+		last, ok = c.parseIntArg(4)
 	}
 	if ok {
 		from, to = bitSpan(b, first, last, unit)
@@ -166,7 +166,7 @@ func (c *Call) bitposSpan(b []byte) (from, to int, ok bool) {
 }
 
 func bitpos(c *Call) {
-	bit, ok := c.integer(2)
+	bit, ok := c.parseIntArg(2)
 	if !ok {
 		return
 	}
@@ -174,7 +174,7 @@ func bitpos(c *Call) {
 		c.Error("ERR The bit argument must be 1 or 0.")
 		return
 	}
-	o := c.read(c.Args[1])
+	o := c.getForRead(c.Args[1])
 	if o == nil {
 		c.Int(-bit)
 		return
@@ -214,7 +214,7 @@ func bitop(c *Call) {
 	var sources [][]byte
 	total := 0
 	for _, key := range c.Args[3:] {
-		b, ok := c.stringOf(c.read(key))
+		b, ok := c.stringOf(c.getForRead(key))
 		if !ok {
 			return
 		}

@@ -40,7 +40,7 @@ func (c *Call) bitFields() (fields []bitField, length int, ok bool) {
 			fields, i = append(fields, f), i+3
 		case (f.sets || f.adds) && more >= 3:
 			if ok = c.placeField(&f, i+1); ok {
-				f.operand, ok = c.integer(i + 3)
+				f.operand, ok = c.parseIntArg(i + 3)
 			}
 			fields, length, i = append(fields, f), max(length, (f.offset+f.width+7)/8), i+4
 		default:
@@ -106,9 +106,9 @@ func (f *bitField) put(b []byte, n int64) {
 	}
 }
 
-// next returns the field's value after the operation. ok is false if it overflows under OVERFLOW
+// nextValue returns the field's value after the operation. ok is false if it overflows under OVERFLOW
 // FAIL.
-func (f *bitField) next(old int64) (n int64, ok bool) {
+func (f *bitField) nextValue(old int64) (n int64, ok bool) {
 	least, most := int64(0), int64(uint64(math.MaxUint64)>>(64-f.width))
 	if f.signed {
 		least = -1 << (f.width - 1)
@@ -147,7 +147,7 @@ func bitfield(c *Call) {
 	}
 	o := c.DB.Get(key)
 	if length == 0 {
-		o = c.read(key)
+		o = c.getForRead(key)
 	}
 	b, ok := c.stringOf(o)
 	if !ok {
@@ -155,7 +155,7 @@ func bitfield(c *Call) {
 	}
 	grown := length > len(b)
 	if grown {
-		b = c.lengthen(key, o, length).Bytes
+		b = c.padString(key, o, length).Bytes
 	}
 	written, altered := c.stepFields(b, fields)
 	if grown || altered {
@@ -176,7 +176,7 @@ func (c *Call) stepFields(b []byte, fields []bitField) (written, altered bool) {
 			c.Int(old)
 			continue
 		}
-		n, ok := f.next(old)
+		n, ok := f.nextValue(old)
 		if !ok {
 			c.Null()
 			continue

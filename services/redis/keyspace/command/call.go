@@ -126,24 +126,24 @@ func parseFloat(b []byte) (float64, bool) {
 
 // When a method below returns ok == false, it has already written an error reply.
 
-// integer parses argument i as an integer.
-func (c *Call) integer(i int) (n int64, ok bool) {
+// parseIntArg parses argument i as an integer.
+func (c *Call) parseIntArg(i int) (n int64, ok bool) {
 	if n, ok = parseInt(c.Args[i]); !ok {
 		c.Error(errNotInteger)
 	}
 	return n, ok
 }
 
-// float parses argument i as a floating-point number.
-func (c *Call) float(i int) (f float64, ok bool) {
+// parseFloatArg parses argument i as a floating-point number.
+func (c *Call) parseFloatArg(i int) (f float64, ok bool) {
 	if f, ok = parseFloat(c.Args[i]); !ok {
 		c.Error(errNotFloat)
 	}
 	return f, ok
 }
 
-// seconds parses argument i as the timeout of a blocking command, in seconds.
-func (c *Call) seconds(i int) (d time.Duration, ok bool) {
+// parseTimeoutArg parses argument i as the timeout of a blocking command, in seconds.
+func (c *Call) parseTimeoutArg(i int) (d time.Duration, ok bool) {
 	switch f, ok := parseFloat(c.Args[i]); {
 	case !ok:
 		c.Error("ERR timeout is not a float or out of range")
@@ -152,14 +152,14 @@ func (c *Call) seconds(i int) (d time.Duration, ok bool) {
 	case f*1000 >= math.MaxInt64:
 		c.Error("ERR timeout is out of range")
 	default:
-		return milliseconds(int64(math.Ceil(f * 1000))), true
+		return timeoutFromMillis(int64(math.Ceil(f * 1000))), true
 	}
 	return 0, false
 }
 
-// milliseconds converts n to a timeout. A timeout of more than a century becomes 0, which means no
+// timeoutFromMillis converts n to a timeout. A timeout of more than a century becomes 0, which means no
 // timeout.
-func milliseconds(n int64) time.Duration {
+func timeoutFromMillis(n int64) time.Duration {
 	if n > math.MaxInt64/int64(2*time.Millisecond) {
 		return 0
 	}
@@ -175,10 +175,10 @@ func (c *Call) Block(timeout time.Duration, retry [][]byte) bool {
 	return !c.atOnce
 }
 
-// items returns the elements of a key, or nil if the key does not exist. It checks the key's size
+// lookupItems returns the elements of a key, or nil if the key does not exist. It checks the key's size
 // limit for a command that has the effect Grows but not Removes. A command with both effects must
 // call mayGrow on its destination itself, unless it replaces the destination.
-func items[T object.Items](c *Call, key []byte) (t T, ok bool) {
+func lookupItems[T object.Items](c *Call, key []byte) (t T, ok bool) {
 	o := c.DB.Get(key)
 	if o == nil {
 		if c.spec.Does&(Writes|Blocks) == 0 { // a blocking command would report a miss on every retry
@@ -195,15 +195,15 @@ func items[T object.Items](c *Call, key []byte) (t T, ok bool) {
 	return t, ok
 }
 
-// create adds a new key with an empty container of the given kind. The caller must call
+// createItems adds a new key with an empty container of the given kind. The caller must call
 // Call.changed afterwards.
-func create[T object.Items](c *Call, key []byte, k object.Kind) T {
+func createItems[T object.Items](c *Call, key []byte, k object.Kind) T {
 	return c.DB.Put(key, object.Object{Items: object.New(k)}).Items.(T)
 }
 
-// changed records that a key's elements were modified and publishes the event. It deletes the key
+// recordChange records that a key's elements were modified and publishes the event. It deletes the key
 // if no elements are left.
-func (c *Call) changed(key []byte, items object.Items, class keyspace.Events, event string) {
+func (c *Call) recordChange(key []byte, items object.Items, class keyspace.Events, event string) {
 	c.DB.Changed(key)
 	c.DB.Notify(class, event, key)
 	if items.Empty() {

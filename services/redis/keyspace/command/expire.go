@@ -9,7 +9,7 @@ import (
 )
 
 func init() {
-	register("generic", []Spec{
+	registerCommands("generic", []Spec{
 		{Name: "expire", Arity: -3, Does: Alters, Keys: oneKey, Run: inSeconds.expire, Summary: "Sets a key's time to live in seconds."},
 		{Name: "pexpire", Arity: -3, Does: Alters, Keys: oneKey, Run: inMilliseconds.expire, Summary: "Sets a key's time to live in milliseconds."},
 		{Name: "expireat", Arity: -3, Does: Alters, Keys: oneKey, Run: atSecond.expire, Summary: "Sets a key's expiry time as a Unix time in seconds."},
@@ -18,7 +18,7 @@ func init() {
 		{Name: "pttl", Arity: 2, Does: Reads, Keys: oneKey, Run: inMilliseconds.replyTTL, Summary: "Returns the milliseconds that a key has left."},
 		{Name: "expiretime", Arity: 2, Does: Reads, Keys: oneKey, Run: atSecond.replyTTL, Summary: "Returns the second at which a key expires."},
 		{Name: "pexpiretime", Arity: 2, Does: Reads, Keys: oneKey, Run: atMillisecond.replyTTL, Summary: "Returns the millisecond at which a key expires."},
-		{Name: "persist", Arity: 2, Does: Alters, Keys: oneKey, Run: func(c *Call) { c.Flag(c.persist(c.Args[1], c.DB.Get(c.Args[1]))) }, Summary: "Removes a key's expiry time."},
+		{Name: "persist", Arity: 2, Does: Alters, Keys: oneKey, Run: func(c *Call) { c.Flag(c.removeExpiry(c.Args[1], c.DB.Get(c.Args[1]))) }, Summary: "Removes a key's expiry time."},
 	})
 }
 
@@ -48,22 +48,22 @@ func clockOf(word []byte) (k clock, is bool) {
 	return atMillisecond, Is(word, "pxat")
 }
 
-// origin returns the Unix time, in milliseconds, that values in this format are relative to.
-func (k clock) origin(c *Call) int64 {
+// originMillis returns the Unix time, in milliseconds, that values in this format are relative to.
+func (k clock) originMillis(c *Call) int64 {
 	if k.fromNow {
 		return c.DB.Now()
 	}
 	return 0
 }
 
-// expiry parses argument i, which must not be below least, and returns it as Unix time in
+// parseExpiry parses argument i, which must not be below least, and returns it as Unix time in
 // milliseconds.
-func (c *Call) expiry(i int, k clock, least int64) (at int64, ok bool) {
-	n, ok := c.integer(i)
+func (c *Call) parseExpiry(i int, k clock, least int64) (at int64, ok bool) {
+	n, ok := c.parseIntArg(i)
 	if !ok {
 		return 0, false
 	}
-	origin := k.origin(c)
+	origin := k.originMillis(c)
 	if n < least || n < math.MinInt64/k.unit || n > (math.MaxInt64-origin)/k.unit {
 		c.Error("ERR invalid expire time in '" + c.spec.Name + "' command")
 		return 0, false
@@ -83,8 +83,8 @@ func (c *Call) expireAt(key []byte, o *object.Object, at int64) {
 	c.DB.Notify(keyspace.GenericEvents, "expire", key)
 }
 
-// persist removes the expiry time of a key whose object is o, and reports whether it had one.
-func (c *Call) persist(key []byte, o *object.Object) bool {
+// removeExpiry removes the expiry time of a key whose object is o, and reports whether it had one.
+func (c *Call) removeExpiry(key []byte, o *object.Object) bool {
 	if o == nil || o.Expires == 0 {
 		return false
 	}
@@ -137,7 +137,7 @@ func (k clock) expire(c *Call) {
 	if !ok {
 		return
 	}
-	at, ok := c.expiry(2, k, math.MinInt64)
+	at, ok := c.parseExpiry(2, k, math.MinInt64)
 	if !ok {
 		return
 	}
@@ -149,12 +149,12 @@ func (k clock) expire(c *Call) {
 }
 
 func (k clock) replyTTL(c *Call) {
-	switch o := c.read(c.Args[1]); {
+	switch o := c.getForRead(c.Args[1]); {
 	case o == nil:
 		c.Int(-2)
 	case o.Expires == 0:
 		c.Int(-1)
 	default:
-		c.Int((max(o.Expires-k.origin(c), 0) + k.unit/2) / k.unit)
+		c.Int((max(o.Expires-k.originMillis(c), 0) + k.unit/2) / k.unit)
 	}
 }

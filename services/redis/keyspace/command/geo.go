@@ -12,7 +12,7 @@ import (
 )
 
 func init() {
-	register("geo", []Spec{
+	registerCommands("geo", []Spec{
 		{Name: "geoadd", Arity: -5, Does: Grows | Signals, Keys: oneKey, Run: geoadd, Summary: "Adds locations to a geospatial index."},
 		{Name: "geopos", Arity: -2, Does: Reads, Keys: oneKey, Run: geopos, Summary: "Returns longitude and latitude of locations."},
 		{Name: "geodist", Arity: -4, Does: Reads, Keys: oneKey, Run: geodist, Summary: "Returns the distance between two locations."},
@@ -42,10 +42,10 @@ func georadiusKeys(options int) KeySpec {
 	}}
 }
 
-// point parses arguments i and i+1 as longitude and latitude.
-func (c *Call) point(i int) (p geoPoint, ok bool) {
-	if p.lon, ok = c.float(i); ok {
-		p.lat, ok = c.float(i + 1)
+// parsePoint parses arguments i and i+1 as longitude and latitude.
+func (c *Call) parsePoint(i int) (p geoPoint, ok bool) {
+	if p.lon, ok = c.parseFloatArg(i); ok {
+		p.lat, ok = c.parseFloatArg(i + 1)
 	}
 	if ok && (math.Abs(p.lon) > maxLon || math.Abs(p.lat) > maxLat) {
 		pair := strconv.FormatFloat(p.lon, 'f', 6, 64) + "," + strconv.FormatFloat(p.lat, 'f', 6, 64)
@@ -55,8 +55,8 @@ func (c *Call) point(i int) (p geoPoint, ok bool) {
 	return p, ok
 }
 
-// metres parses argument i as a distance unit and returns its length in metres.
-func (c *Call) metres(i int) (float64, bool) {
+// parseDistanceUnit parses argument i as a distance unit and returns its length in metres.
+func (c *Call) parseDistanceUnit(i int) (float64, bool) {
 	switch unit := c.Args[i]; {
 	case Is(unit, "m"):
 		return 1, true
@@ -101,13 +101,13 @@ func geoadd(c *Call) {
 	}
 	scores := make([]float64, 0, 16)
 	for i := first; i < len(c.Args); i += 3 {
-		p, ok := c.point(i)
+		p, ok := c.parsePoint(i)
 		if !ok {
 			return
 		}
 		scores = append(scores, p.score())
 	}
-	o.add(c, scores, first+2, 3)
+	o.addMembers(c, scores, first+2, 3)
 }
 
 // replyPlaces writes an array with one reply for each member in the arguments.
@@ -131,7 +131,7 @@ func geopos(c *Call) { c.replyPlaces(c.replyPoint, c.NullArray) }
 func geohash(c *Call) {
 	c.replyPlaces(func(p geoPoint) {
 		const digits = "0123456789bcdefghjkmnpqrstuvwxyz"
-		text, bits := [11]byte{10: '0'}, p.cell(geoDepth, 90).bits() // there are no bits for an eleventh digit
+		text, bits := [11]byte{10: '0'}, p.cell(geoDepth, 90).interleavedBits() // there are no bits for an eleventh digit
 		for i := range 10 {
 			text[i] = digits[bits>>(2*geoDepth-5*(i+1))%32]
 		}
@@ -146,7 +146,7 @@ func geodist(c *Call) {
 		return
 	}
 	if len(c.Args) == 5 {
-		if unit, ok = c.metres(4); !ok {
+		if unit, ok = c.parseDistanceUnit(4); !ok {
 			return
 		}
 	}
@@ -198,7 +198,7 @@ func (q *geoQuery) aroundMember(c *Call, i int) bool {
 
 func (q *geoQuery) aroundPoint(c *Call, i int) (ok bool) {
 	q.fromPoint = true
-	q.centre, ok = c.point(i)
+	q.centre, ok = c.parsePoint(i)
 	return ok
 }
 
@@ -210,7 +210,7 @@ func (q *geoQuery) byRadius(c *Call, i int) bool {
 	case radius < 0:
 		c.Error("ERR radius cannot be negative")
 	default:
-		q.unit, ok = c.metres(i + 1)
+		q.unit, ok = c.parseDistanceUnit(i + 1)
 		q.circle, q.east, q.north = true, radius*q.unit, radius*q.unit
 		return ok
 	}
@@ -228,16 +228,16 @@ func (q *geoQuery) byBox(c *Call, i int) bool {
 	case width < 0 || height < 0:
 		c.Error("ERR height or width cannot be negative")
 	default:
-		q.unit, ok = c.metres(i + 2)
+		q.unit, ok = c.parseDistanceUnit(i + 2)
 		q.box, q.east, q.north = true, width*q.unit/2, height*q.unit/2
 		return ok
 	}
 	return false
 }
 
-// option parses an option common to all geo searches at argument i, and returns the number of
+// parseOption parses an option common to all geo searches at argument i, and returns the number of
 // arguments consumed.
-func (q *geoQuery) option(c *Call, i int) (n int, ok bool) {
+func (q *geoQuery) parseOption(c *Call, i int) (n int, ok bool) {
 	switch word := c.Args[i]; {
 	case Is(word, "withdist"):
 		q.withDist = true
@@ -252,7 +252,7 @@ func (q *geoQuery) option(c *Call, i int) (n int, ok bool) {
 	case Is(word, "desc"):
 		q.order = -1
 	case Is(word, "count") && i+1 < len(c.Args):
-		if q.count, ok = c.integer(i + 1); ok && q.count <= 0 {
+		if q.count, ok = c.parseIntArg(i + 1); ok && q.count <= 0 {
 			c.Error("ERR COUNT must be > 0")
 			return 0, false
 		}
@@ -280,11 +280,11 @@ func georadius(c *Call) {
 		if word := c.Args[i]; c.spec.Does&Grows != 0 && i+1 < len(c.Args) && (Is(word, "store") || Is(word, "storedist")) {
 			n, q.target, q.storeDist = 2, i+1, Is(word, "storedist")
 		} else {
-			n, ok = q.option(c, i)
+			n, ok = q.parseOption(c, i)
 		}
 	}
-	if ok && q.check(c, "STORE option in GEORADIUS") {
-		q.answer(c, "georadiusstore")
+	if ok && q.validateOptions(c, "STORE option in GEORADIUS") {
+		q.searchAndReply(c, "georadiusstore")
 	}
 }
 
@@ -308,17 +308,17 @@ func geosearch(c *Call) {
 		case left >= 3 && !q.circle && Is(word, "bybox"):
 			n, ok = 4, q.byBox(c, i+1)
 		default:
-			n, ok = q.option(c, i)
+			n, ok = q.parseOption(c, i)
 		}
 	}
-	if ok && q.check(c, "GEOSEARCHSTORE") {
-		q.answer(c, "geosearchstore")
+	if ok && q.validateOptions(c, "GEOSEARCHSTORE") {
+		q.searchAndReply(c, "geosearchstore")
 	}
 }
 
-// check validates the combination of options after parsing. storing is the name that error messages
+// validateOptions validates the combination of options after parsing. storing is the name that error messages
 // use for the store variant.
-func (q *geoQuery) check(c *Call, storing string) bool {
+func (q *geoQuery) validateOptions(c *Call, storing string) bool {
 	switch {
 	case q.target > 0 && (q.withDist || q.withHash || q.withCoord):
 		c.Error("ERR " + storing + " is not compatible with WITHDIST, WITHHASH and WITHCOORD options")
@@ -339,13 +339,13 @@ func (q *geoQuery) search(c *Call) (found []geoMatch) {
 	rank := func(score float64) int {
 		return q.places.Search(func(s object.Scored) bool { return s.Score >= score })
 	}
-	for _, cell := range q.cells() {
-		from, to := cell.scores()
+	for _, cell := range q.cellsToSearch() {
+		from, to := cell.scoreRange()
 		for s := range q.places.Range(rank(from), rank(to), false) {
-			if !c.spend(32) {
+			if !c.spendSteps(32) {
 				return nil
 			}
-			if distance, within := q.has(geoPointOf(s.Score)); within {
+			if distance, within := q.containsPoint(geoPointOf(s.Score)); within {
 				if found = append(found, geoMatch{s, distance / q.unit}); q.any && int64(len(found)) == q.count {
 					return found
 				}
@@ -355,7 +355,7 @@ func (q *geoQuery) search(c *Call) (found []geoMatch) {
 	return found
 }
 
-func (q *geoQuery) answer(c *Call, event string) {
+func (q *geoQuery) searchAndReply(c *Call, event string) {
 	found := q.search(c)
 	if q.order == 0 && q.count > 0 && !q.any {
 		q.order = 1
@@ -366,7 +366,7 @@ func (q *geoQuery) answer(c *Call, event string) {
 	if found = found[:atMost(len(found), q.count)]; q.target == 0 {
 		c.Array(len(found))
 		for _, m := range found {
-			q.reply(c, m)
+			q.writeMatch(c, m)
 		}
 		return
 	}
@@ -383,7 +383,7 @@ func (q *geoQuery) answer(c *Call, event string) {
 	c.storeMembers(c.Args[q.target], result, keyspace.ZSetEvents, event)
 }
 
-func (q *geoQuery) reply(c *Call, m geoMatch) {
+func (q *geoQuery) writeMatch(c *Call, m geoMatch) {
 	n := 1
 	for _, with := range [...]bool{q.withDist, q.withHash, q.withCoord} {
 		if with {

@@ -35,9 +35,9 @@ func (p geoPoint) cell(depth int, pole float64) geoCell {
 	return geoCell{index(p.lon, maxLon), index(p.lat, pole), depth}
 }
 
-func (p geoPoint) score() float64 { return float64(p.cell(geoDepth, maxLat).bits()) }
+func (p geoPoint) score() float64 { return float64(p.cell(geoDepth, maxLat).interleavedBits()) }
 
-func (c geoCell) bits() (bits uint64) {
+func (c geoCell) interleavedBits() (bits uint64) {
 	for i := range c.depth + 1 { // one extra bit, for points on the grid's far edges
 		bits |= uint64(c.y>>i&1)<<(2*i) | uint64(c.x>>i&1)<<(2*i+1)
 	}
@@ -69,8 +69,8 @@ func geoPointOf(score float64) geoPoint {
 	return geoPoint{min(max((low.lon+high.lon)/2, -maxLon), maxLon), min(max((low.lat+high.lat)/2, -maxLat), maxLat)}
 }
 
-// moved returns a neighbouring cell. The grid wraps around.
-func (c geoCell) moved(east, north int) geoCell {
+// neighbourAt returns a neighbouring cell. The grid wraps around.
+func (c geoCell) neighbourAt(east, north int) geoCell {
 	if east != 0 {
 		c.x = (c.x + uint32(east)) % (1 << c.depth)
 	}
@@ -80,10 +80,10 @@ func (c geoCell) moved(east, north int) geoCell {
 	return c
 }
 
-// scores returns the half-open range of scores in the cell.
-func (c geoCell) scores() (from, to float64) {
+// scoreRange returns the half-open range of scores in the cell.
+func (c geoCell) scoreRange() (from, to float64) {
 	shift := 2 * (geoDepth - c.depth)
-	return float64(c.bits() << shift), float64((c.bits() + 1) << shift)
+	return float64(c.interleavedBits() << shift), float64((c.interleavedBits() + 1) << shift)
 }
 
 func radians(degrees float64) float64 { return float64(degrees * radian) }
@@ -107,8 +107,8 @@ type geoArea struct {
 	east, north float64
 }
 
-// has reports whether p is inside the area, and returns its distance from the centre.
-func (a *geoArea) has(p geoPoint) (distance float64, within bool) {
+// containsPoint reports whether p is inside the area, and returns its distance from the centre.
+func (a *geoArea) containsPoint(p geoPoint) (distance float64, within bool) {
 	if !a.box {
 		distance = a.centre.distance(p)
 		return distance, distance <= a.north
@@ -131,9 +131,9 @@ func (a *geoArea) bounds() (low, high geoPoint) {
 	return geoPoint{a.centre.lon - lon, a.centre.lat - lat}, geoPoint{a.centre.lon + lon, a.centre.lat + lat}
 }
 
-// middle returns the cell that contains the centre, at a size where the cell and its neighbours
+// centreCell returns the cell that contains the centre, at a size where the cell and its neighbours
 // cover the area.
-func (a *geoArea) middle() geoCell {
+func (a *geoArea) centreCell() geoCell {
 	reach, depth := a.north, -1
 	if a.box {
 		reach = math.Hypot(a.east, a.north)
@@ -148,23 +148,23 @@ func (a *geoArea) middle() geoCell {
 	}
 	c := a.centre.cell(min(max(depth, 1), geoDepth), maxLat)
 	low, high := a.bounds()
-	southWest, _ := c.moved(-1, -1).corners()
-	_, northEast := c.moved(1, 1).corners()
+	southWest, _ := c.neighbourAt(-1, -1).corners()
+	_, northEast := c.neighbourAt(1, 1).corners()
 	if c.depth > 1 && (northEast.lat < high.lat || northEast.lon < high.lon || southWest.lat > low.lat || southWest.lon > low.lon) {
 		return a.centre.cell(c.depth-1, maxLat)
 	}
 	return c
 }
 
-// cells returns the cells to search, in the order in which Redis returns unsorted results.
-func (a *geoArea) cells() (cells []geoCell) {
-	middle := a.middle()
+// cellsToSearch returns the cells to search, in the order in which Redis returns unsorted results.
+func (a *geoArea) cellsToSearch() (cells []geoCell) {
+	middle := a.centreCell()
 	low, high := a.bounds()
 	from, to := middle.corners()
 	for _, d := range [...]struct{ east, north int }{{0, 0}, {0, 1}, {0, -1}, {1, 0}, {-1, 0}, {1, 1}, {-1, 1}, {1, -1}, {-1, -1}} {
 		outside := d.north < 0 && from.lat < low.lat || d.north > 0 && to.lat > high.lat ||
 			d.east < 0 && from.lon < low.lon || d.east > 0 && to.lon > high.lon
-		if c := middle.moved(d.east, d.north); (!outside || middle.depth < 2) && !slices.Contains(cells, c) {
+		if c := middle.neighbourAt(d.east, d.north); (!outside || middle.depth < 2) && !slices.Contains(cells, c) {
 			cells = append(cells, c)
 		}
 	}

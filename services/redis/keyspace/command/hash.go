@@ -9,7 +9,7 @@ import (
 )
 
 func init() {
-	register("hash", []Spec{
+	registerCommands("hash", []Spec{
 		{Name: "hset", Arity: -4, Does: Grows, Keys: oneKey, Run: hset, Summary: "Sets fields of a hash, and counts the new ones."},
 		{Name: "hmset", Arity: -4, Does: Grows, Keys: oneKey, Run: hset, Summary: "Sets fields of a hash."},
 		{Name: "hsetnx", Arity: 4, Does: Grows, Keys: oneKey, Run: onHash(hsetnx), Summary: "Sets a field only if it does not exist."},
@@ -33,7 +33,7 @@ func init() {
 // not exist.
 func onHash(run func(*Call, *object.Hash)) func(*Call) {
 	return func(c *Call) {
-		if h, ok := items[*object.Hash](c, c.Args[1]); ok {
+		if h, ok := lookupItems[*object.Hash](c, c.Args[1]); ok {
 			run(c, h)
 		}
 	}
@@ -42,22 +42,22 @@ func onHash(run func(*Call, *object.Hash)) func(*Call) {
 // setFields stores field-value pairs in the key's hash h, creating the hash if h is nil.
 func (c *Call) setFields(h *object.Hash, event string, pairs ...[]byte) (added int) {
 	if h == nil {
-		h = create[*object.Hash](c, c.Args[1], object.KindHash)
+		h = createItems[*object.Hash](c, c.Args[1], object.KindHash)
 	}
 	for i := 0; i < len(pairs); i += 2 {
 		if h.Set(pairs[i], pairs[i+1]) {
 			added++
 		}
 	}
-	c.changed(c.Args[1], h, keyspace.HashEvents, event)
+	c.recordChange(c.Args[1], h, keyspace.HashEvents, event)
 	return added
 }
 
 func hset(c *Call) {
-	if !c.paired(2) {
+	if !c.checkPairs(2) {
 		return
 	}
-	h, ok := items[*object.Hash](c, c.Args[1])
+	h, ok := lookupItems[*object.Hash](c, c.Args[1])
 	if !ok {
 		return
 	}
@@ -77,11 +77,11 @@ func hsetnx(c *Call, h *object.Hash) {
 }
 
 func hincrby(c *Call) {
-	by, ok := c.integer(3)
+	by, ok := c.parseIntArg(3)
 	if !ok {
 		return
 	}
-	h, ok := items[*object.Hash](c, c.Args[1])
+	h, ok := lookupItems[*object.Hash](c, c.Args[1])
 	if !ok {
 		return
 	}
@@ -89,7 +89,7 @@ func hincrby(c *Call) {
 	n, ok := parseInt([]byte(old))
 	if found && !ok {
 		c.Error("ERR hash value is not an integer")
-	} else if n, ok = c.sum(n, by); ok {
+	} else if n, ok = c.addChecked(n, by); ok {
 		c.setFields(h, "hincrby", c.Args[2], strconv.AppendInt(nil, n, 10))
 		c.Int(n)
 	}
@@ -105,7 +105,7 @@ func hincrbyfloat(c *Call) {
 		c.Error("ERR value is NaN or Infinity")
 		return
 	}
-	h, ok := items[*object.Hash](c, c.Args[1])
+	h, ok := lookupItems[*object.Hash](c, c.Args[1])
 	if !ok {
 		return
 	}
@@ -129,7 +129,7 @@ func hdel(c *Call, h *object.Hash) {
 		}
 	}
 	if c.Count(n); n > 0 {
-		c.changed(c.Args[1], h, keyspace.HashEvents, "hdel")
+		c.recordChange(c.Args[1], h, keyspace.HashEvents, "hdel")
 	}
 }
 
@@ -189,10 +189,10 @@ func hrandfield(c *Call) {
 			return
 		}
 	}
-	switch h, ok := items[*object.Hash](c, c.Args[1]); {
+	switch h, ok := lookupItems[*object.Hash](c, c.Args[1]); {
 	case !ok:
 	case len(c.Args) > 2:
-		c.sample(h.Len(), count, pairs, func(i int) { c.writeField(h, i, true, pairs) })
+		c.writeRandomSample(h.Len(), count, pairs, func(i int) { c.writeField(h, i, true, pairs) })
 	case h == nil:
 		c.Null()
 	default:
@@ -207,7 +207,7 @@ func hscan(c *Call) {
 	}
 	at, n := len(c.Buf), 0
 	next := h.Scan(s.Cursor, s.Count, func(i int) {
-		if field, _ := h.At(i); matches(c, &s, field) {
+		if field, _ := h.At(i); matchesScan(c, &s, field) {
 			c.writeField(h, i, true, true)
 			n += 2
 		}

@@ -8,7 +8,7 @@ import (
 )
 
 func init() {
-	register("hyperloglog", []Spec{
+	registerCommands("hyperloglog", []Spec{
 		{Name: "pfadd", Arity: -2, Does: Grows, Keys: oneKey, Run: pfadd, Summary: "Adds values to a HyperLogLog."},
 		{Name: "pfcount", Arity: -2, Does: Reads, Keys: allKeys, Run: pfcount, Summary: "Estimates how many different values HyperLogLogs have seen."},
 		{Name: "pfmerge", Arity: -2, Does: Reads | Grows, Keys: allKeys, Run: pfmerge, Summary: "Merges HyperLogLogs into one."},
@@ -19,7 +19,7 @@ const errCorruptSketch = "INVALIDOBJ Corrupted HLL object detected"
 
 // sketchOf returns the HyperLogLog stored in o, or nil if o is nil.
 func (c *Call) sketchOf(o *object.Object) (s sketch, ok bool) {
-	if s, ok = c.stringOf(o); ok && o != nil && !s.valid() {
+	if s, ok = c.stringOf(o); ok && o != nil && !s.hasValidHeader() {
 		c.Error("WRONGTYPE Key is not a valid HyperLogLog string value.")
 		return nil, false
 	}
@@ -45,7 +45,7 @@ func pfadd(c *Call) {
 	}
 	if o == nil {
 		s = newSketch()
-	} else if !s.dense() { // work on a copy, because a sparse sketch may turn out to be corrupt
+	} else if !s.isDense() { // work on a copy, because a sparse sketch may turn out to be corrupt
 		s = bytes.Clone(s)
 	}
 	changed := o == nil
@@ -56,7 +56,7 @@ func pfadd(c *Call) {
 			continue
 		}
 		done[i] = least
-		raised, whole := s.raise(i, least)
+		raised, whole := s.raiseRegister(i, least)
 		if !whole {
 			c.Error(errCorruptSketch)
 			return
@@ -72,7 +72,7 @@ func pfadd(c *Call) {
 func (c *Call) mergeSketches(r *sketchRegisters) (dense, ok bool) {
 	seen := map[*object.Object]bool{}
 	for _, key := range c.Args[1:] {
-		o := c.read(key)
+		o := c.getForRead(key)
 		if o == nil || seen[o] {
 			continue
 		}
@@ -80,11 +80,11 @@ func (c *Call) mergeSketches(r *sketchRegisters) (dense, ok bool) {
 		if !ok {
 			return false, false
 		}
-		if !r.unite(s) {
+		if !r.mergeSketch(s) {
 			c.Error(errCorruptSketch)
 			return false, false
 		}
-		seen[o], dense = true, dense || s.dense()
+		seen[o], dense = true, dense || s.isDense()
 	}
 	return dense, true
 }
@@ -114,12 +114,12 @@ func pfmerge(c *Call) {
 	if o != nil {
 		s = o.Bytes
 	}
-	if dense && !s.dense() {
+	if dense && !s.isDense() {
 		s.makeDense()
 	}
 	for i, value := range r {
 		if value > 0 {
-			s.raise(i, value)
+			s.raiseRegister(i, value)
 		}
 	}
 	c.putSketch(c.Args[1], o, s)

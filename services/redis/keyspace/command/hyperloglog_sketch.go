@@ -37,16 +37,16 @@ func newSketch() sketch {
 	return appendSparseRun(s, 0, sketchLength)
 }
 
-// valid checks only the header and the length.
-func (s sketch) valid() bool {
+// hasValidHeader checks only the header and the length.
+func (s sketch) hasValidHeader() bool {
 	return len(s) >= sketchHead && string(s[:4]) == "HYLL" && (s[4] == 1 || s[4] == 0 && len(s) == denseBytes)
 }
 
-func (s sketch) dense() bool  { return s[4] == 0 }
-func (s sketch) forgetCount() { s[sketchHead-1] |= 0x80 }
+func (s sketch) isDense() bool { return s[4] == 0 }
+func (s sketch) forgetCount()  { s[sketchHead-1] |= 0x80 }
 
 func (s sketch) notedCount() (n int64, noted bool) {
-	if !s.valid() {
+	if !s.hasValidHeader() {
 		return 0, false
 	}
 	n = int64(binary.LittleEndian.Uint64(s[8:]))
@@ -127,15 +127,15 @@ func appendSparseRun(dst []byte, value byte, n int) []byte {
 	return binary.BigEndian.AppendUint16(dst, 0x4000|uint16(n-1))
 }
 
-// raise increases register i to least. raised reports whether the register changed, and whole is
+// raiseRegister increases register i to least. raised reports whether the register changed, and whole is
 // false if the sketch is corrupt.
-func (s *sketch) raise(i int, least byte) (raised, whole bool) {
-	if !s.dense() && least <= maxSparseValue {
+func (s *sketch) raiseRegister(i int, least byte) (raised, whole bool) {
+	if !s.isDense() && least <= maxSparseValue {
 		if raised, whole, fits := s.raiseSparse(i, least); fits {
 			return raised, whole
 		}
 	}
-	if !s.dense() && !s.makeDense() {
+	if !s.isDense() && !s.makeDense() {
 		return false, false
 	}
 	return s.raiseDense(i, least), true
@@ -184,7 +184,7 @@ func (s *sketch) joinRuns(at int) {
 // corrupt.
 func (s *sketch) makeDense() (whole bool) {
 	var r sketchRegisters
-	if !r.unite(*s) {
+	if !r.mergeSketch(*s) {
 		return false
 	}
 	dense := make(sketch, denseBytes)
@@ -200,10 +200,10 @@ func (s *sketch) makeDense() (whole bool) {
 // sketchRegisters holds the registers of a sketch, one per byte.
 type sketchRegisters [sketchLength]byte
 
-// unite merges the registers of s into r. It returns false if s does not have the right number of
+// mergeSketch merges the registers of s into r. It returns false if s does not have the right number of
 // registers.
-func (r *sketchRegisters) unite(s sketch) (whole bool) {
-	if s.dense() {
+func (r *sketchRegisters) mergeSketch(s sketch) (whole bool) {
+	if s.isDense() {
 		for i := range r {
 			r[i] = max(r[i], s.denseAt(i))
 		}

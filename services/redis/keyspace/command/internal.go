@@ -8,12 +8,12 @@ import (
 )
 
 func init() {
-	register("internal", []Spec{
+	registerCommands("internal", []Spec{
 		{Name: keyspace.KeyVersion, Arity: 2, Does: Internal | Reads, Keys: oneKey, Run: func(c *Call) { c.Int(c.DB.KeyVersion(c.Args[1])) }},
 		{Name: keyspace.Unchanged, Arity: 3, Does: Internal, Keys: oneKey, Run: func(c *Call) { c.Error(errSyntax) }}, // see Call.atomic
 		{Name: keyspace.Echo, Arity: 2, Does: Internal, Run: func(c *Call) { c.Buf = append(c.Buf, c.Args[1]...) }},
 		{Name: keyspace.Restore, Arity: -3, Does: Internal | Grows, Keys: oneKey, Run: restore},
-		{Name: keyspace.CountKeys, Arity: 1, Does: Internal | Reads | Sweeps, Run: census},
+		{Name: keyspace.CountKeys, Arity: 1, Does: Internal | Reads | Sweeps, Run: replyKeyCounts},
 	})
 }
 
@@ -23,7 +23,7 @@ func restore(c *Call) {
 	var before int64
 	if len(c.Args) > 3 {
 		var ok bool
-		if before, ok = c.integer(3); !ok {
+		if before, ok = c.parseIntArg(3); !ok {
 			return
 		}
 		if o = c.DB.Get(key); !c.mayGrow(o) {
@@ -56,7 +56,7 @@ func restore(c *Call) {
 	c.OK()
 }
 
-func census(c *Call) {
+func replyKeyCounts(c *Call) {
 	keys, expiring := c.DB.CountKeys()
 	c.Array(2)
 	c.Int(keys)

@@ -12,7 +12,7 @@ import (
 
 func init() {
 	const moves = Reads | Grows | Removes | Signals
-	register("generic", []Spec{
+	registerCommands("generic", []Spec{
 		{Name: "del", Arity: -2, Does: Removes, Keys: allKeys, Run: del, Summary: "Removes keys."},
 		{Name: "unlink", Arity: -2, Does: Removes, Keys: allKeys, Run: del, Summary: "Alias of DEL."},
 		{Name: "exists", Arity: -2, Does: Reads, Keys: allKeys, Run: exists, Summary: "Counts how many of the given keys exist."},
@@ -25,20 +25,20 @@ func init() {
 		{Name: "keys", Arity: 2, Does: Reads | Sweeps, Run: matchKeys, Summary: "Returns all keys that match a pattern."},
 		{Name: "randomkey", Arity: 1, Does: Reads | Sweeps, Run: randomKey, Summary: "Returns a random key."},
 		{Name: "object", Arity: -2, Subcommands: objectArities, Does: Reads, Keys: keyOfSubcommand, Run: objectCommand, Summary: "Returns the encoding that Redis would use for a value."},
-		{Name: "move", Arity: 3, Keys: oneKey, Run: unsupported, Summary: "Not supported."},
-		{Name: "dump", Arity: 2, Keys: oneKey, Run: unsupported, Summary: "Not supported."},
-		{Name: "restore", Arity: -4, Keys: oneKey, Run: unsupported, Summary: "Not supported."},
-		{Name: "migrate", Arity: -6, Keys: KeySpec{First: 3, Last: 3, Step: 1}, Run: unsupported, Summary: "Not supported."},
+		{Name: "move", Arity: 3, Keys: oneKey, Run: replyUnsupported, Summary: "Not supported."},
+		{Name: "dump", Arity: 2, Keys: oneKey, Run: replyUnsupported, Summary: "Not supported."},
+		{Name: "restore", Arity: -4, Keys: oneKey, Run: replyUnsupported, Summary: "Not supported."},
+		{Name: "migrate", Arity: -6, Keys: KeySpec{First: 3, Last: 3, Step: 1}, Run: replyUnsupported, Summary: "Not supported."},
 	})
-	register("server", []Spec{
+	registerCommands("server", []Spec{
 		{Name: "dbsize", Arity: 1, Does: Reads | Sweeps, Run: dbsize, Summary: "Counts the keys."},
 		{Name: "flushdb", Arity: -1, Does: Flushes | Sweeps, Run: flushdb, Summary: "Removes all keys of the keyspace."},
 		{Name: "memory", Arity: -2, Subcommands: memoryArities, Does: Reads, Keys: keyOfSubcommand, Run: memoryCommand, Summary: "Returns the memory usage of a key."},
-		{Name: "swapdb", Arity: 3, Run: unsupported, Summary: "Not supported."},
+		{Name: "swapdb", Arity: 3, Run: replyUnsupported, Summary: "Not supported."},
 	})
 }
 
-func unsupported(c *Call) { c.Error("ERR " + strings.ToUpper(c.spec.Name) + " is not supported") }
+func replyUnsupported(c *Call) { c.Error("ERR " + strings.ToUpper(c.spec.Name) + " is not supported") }
 
 // deleteKey removes a key and publishes the del event.
 func (c *Call) deleteKey(key []byte) (was bool) {
@@ -61,7 +61,7 @@ func del(c *Call) {
 func exists(c *Call) {
 	n := 0
 	for _, key := range c.Args[1:] {
-		if c.read(key) != nil {
+		if c.getForRead(key) != nil {
 			n++
 		}
 	}
@@ -69,7 +69,7 @@ func exists(c *Call) {
 }
 
 func typeCommand(c *Call) {
-	if o := c.read(c.Args[1]); o != nil {
+	if o := c.getForRead(c.Args[1]); o != nil {
 		c.Status(o.Kind().String())
 	} else {
 		c.Status("none")
@@ -126,7 +126,7 @@ func copyKey(c *Call) {
 		c.Error("ERR source and destination objects are the same")
 		return
 	}
-	o := c.read(from)
+	o := c.getForRead(from)
 	if o == nil || !replace && c.DB.Get(to) != nil {
 		c.Int(0)
 		return
@@ -149,7 +149,7 @@ func copyKey(c *Call) {
 }
 
 func scanKeys(c *Call) {
-	cursor, ok := c.cursor(1)
+	cursor, ok := c.parseCursor(1)
 	if !ok {
 		return
 	}
@@ -165,7 +165,7 @@ func scanKeys(c *Call) {
 // writeKeys writes the keys that one step of a scan finds.
 func (c *Call) writeKeys(s *Scan) (n int, next uint64) {
 	next = uint64(c.DB.Scan(uint32(s.Cursor), s.Count, func(key []byte, k object.Kind) {
-		if (s.Type == nil || Is(s.Type, k.String())) && matches(c, s, key) {
+		if (s.Type == nil || Is(s.Type, k.String())) && matchesScan(c, s, key) {
 			c.Bulk(key)
 			n++
 		}

@@ -20,7 +20,7 @@ func objectCommand(c *Call) {
 		c.Status("OBJECT ENCODING key | REFCOUNT key | IDLETIME key | FREQ key")
 		return
 	}
-	switch o := c.read(c.Args[2]); {
+	switch o := c.getForRead(c.Args[2]); {
 	case o == nil:
 		c.Null()
 	case sub == "encoding":
@@ -94,7 +94,7 @@ func memoryUsage(c *Call) {
 			c.Error(errSyntax)
 			return
 		}
-		if n, ok := c.integer(i + 1); !ok {
+		if n, ok := c.parseIntArg(i + 1); !ok {
 			return
 		} else if n < 0 {
 			c.Error(errSyntax)

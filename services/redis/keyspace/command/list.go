@@ -9,7 +9,7 @@ import (
 
 func init() {
 	const pushes = Grows | Signals
-	register("list", []Spec{
+	registerCommands("list", []Spec{
 		{Name: "lpush", Arity: -3, Does: pushes, Keys: oneKey, Run: pushList(object.Left, true), Summary: "Adds values at the left end of a list."},
 		{Name: "rpush", Arity: -3, Does: pushes, Keys: oneKey, Run: pushList(object.Right, true), Summary: "Adds values at the right end of a list."},
 		{Name: "lpushx", Arity: -3, Does: pushes, Keys: oneKey, Run: pushList(object.Left, false), Summary: "Like LPUSH, but only if the list exists."},
@@ -25,26 +25,26 @@ func init() {
 	})
 }
 
-// push adds values to the key's list l, creating the list if l is nil, and returns the new length.
-func (c *Call) push(key []byte, l *object.List, at object.End, values ...[]byte) int {
+// pushValues adds values to the key's list l, creating the list if l is nil, and returns the new length.
+func (c *Call) pushValues(key []byte, l *object.List, at object.End, values ...[]byte) int {
 	if l == nil {
-		l = create[*object.List](c, key, object.KindList)
+		l = createItems[*object.List](c, key, object.KindList)
 	}
 	for _, v := range values {
 		l.Push(at, v)
 	}
 	if at == object.Left {
-		c.changed(key, l, keyspace.ListEvents, "lpush")
+		c.recordChange(key, l, keyspace.ListEvents, "lpush")
 	} else {
-		c.changed(key, l, keyspace.ListEvents, "rpush")
+		c.recordChange(key, l, keyspace.ListEvents, "rpush")
 	}
 	return l.Len()
 }
 
 func pushList(at object.End, creates bool) func(*Call) {
 	return func(c *Call) {
-		if l, ok := items[*object.List](c, c.Args[1]); ok && (l != nil || creates) {
-			c.Count(c.push(c.Args[1], l, at, c.Args[2:]...))
+		if l, ok := lookupItems[*object.List](c, c.Args[1]); ok && (l != nil || creates) {
+			c.Count(c.pushValues(c.Args[1], l, at, c.Args[2:]...))
 		} else if ok {
 			c.Int(0)
 		}
@@ -57,7 +57,7 @@ func linsert(c *Call) {
 		c.Error(errSyntax)
 		return
 	}
-	l, ok := items[*object.List](c, c.Args[1])
+	l, ok := lookupItems[*object.List](c, c.Args[1])
 	if l == nil {
 		if ok {
 			c.Int(0)
@@ -79,14 +79,14 @@ func linsert(c *Call) {
 		place++
 	}
 	l.Insert(place, c.Args[4])
-	c.changed(c.Args[1], l, keyspace.ListEvents, "linsert")
+	c.recordChange(c.Args[1], l, keyspace.ListEvents, "linsert")
 	c.Count(l.Len())
 }
 
 // listIndex parses argument 2 as a list index, which counts from the end if negative. It returns -1
 // if the index is out of range.
 func (c *Call) listIndex(l *object.List) (place int, ok bool) {
-	i, ok := c.integer(2)
+	i, ok := c.parseIntArg(2)
 	if i < 0 {
 		i += int64(l.Len())
 	}
@@ -97,7 +97,7 @@ func (c *Call) listIndex(l *object.List) (place int, ok bool) {
 }
 
 func lset(c *Call) {
-	l, ok := items[*object.List](c, c.Args[1])
+	l, ok := lookupItems[*object.List](c, c.Args[1])
 	if l == nil {
 		if ok {
 			c.Error(errNoSuchKey)
@@ -106,13 +106,13 @@ func lset(c *Call) {
 		c.Error("ERR index out of range")
 	} else if ok {
 		l.Set(i, c.Args[3])
-		c.changed(c.Args[1], l, keyspace.ListEvents, "lset")
+		c.recordChange(c.Args[1], l, keyspace.ListEvents, "lset")
 		c.OK()
 	}
 }
 
 func lindex(c *Call) {
-	l, ok := items[*object.List](c, c.Args[1])
+	l, ok := lookupItems[*object.List](c, c.Args[1])
 	i := -1
 	if l != nil {
 		i, ok = c.listIndex(l)
@@ -125,17 +125,17 @@ func lindex(c *Call) {
 }
 
 func llen(c *Call) {
-	if l, ok := items[*object.List](c, c.Args[1]); ok {
+	if l, ok := lookupItems[*object.List](c, c.Args[1]); ok {
 		c.Count(l.Len())
 	}
 }
 
 func lrem(c *Call) {
-	count, ok := c.integer(2)
+	count, ok := c.parseIntArg(2)
 	if !ok {
 		return
 	}
-	l, ok := items[*object.List](c, c.Args[1])
+	l, ok := lookupItems[*object.List](c, c.Args[1])
 	if !ok {
 		return
 	}
@@ -147,7 +147,7 @@ func lrem(c *Call) {
 		n = l.Remove(c.Args[3], from, int(limit))
 	}
 	if c.Count(n); n > 0 {
-		c.changed(c.Args[1], l, keyspace.ListEvents, "lrem")
+		c.recordChange(c.Args[1], l, keyspace.ListEvents, "lrem")
 	}
 }
 
@@ -155,7 +155,7 @@ func lrem(c *Call) {
 func (c *Call) listPart() (l *object.List, from, n int, ok bool) {
 	first, last, ok := c.twoIntegers(2)
 	if ok {
-		l, ok = items[*object.List](c, c.Args[1])
+		l, ok = lookupItems[*object.List](c, c.Args[1])
 	}
 	length := int64(l.Len())
 	if first < 0 {
@@ -197,7 +197,7 @@ func ltrim(c *Call) {
 	if c.OK(); l != nil {
 		l.Trim(object.Left, from)
 		l.Trim(object.Right, l.Len()-n)
-		c.changed(c.Args[1], l, keyspace.ListEvents, "ltrim")
+		c.recordChange(c.Args[1], l, keyspace.ListEvents, "ltrim")
 	}
 }
 
@@ -210,7 +210,7 @@ func (c *Call) lposOptions() (o lposOptions, ok bool) {
 	for i := 3; ok && i < len(c.Args); i += 2 {
 		switch word, more := c.Args[i], i+1 < len(c.Args); {
 		case more && Is(word, "rank"):
-			if o.rank, ok = c.negatable(i + 1); ok && o.rank == 0 {
+			if o.rank, ok = c.parseNegatableInt(i + 1); ok && o.rank == 0 {
 				c.Error("ERR RANK can't be zero: use 1 to start from the first match, 2 from the second ... " +
 					"or use negative to start from the end of the list")
 				return o, false
@@ -227,9 +227,9 @@ func (c *Call) lposOptions() (o lposOptions, ok bool) {
 	return o, ok
 }
 
-// negatable parses argument i as an integer that can be negated without overflow.
-func (c *Call) negatable(i int) (n int64, ok bool) {
-	if n, ok = c.integer(i); ok && n == math.MinInt64 {
+// parseNegatableInt parses argument i as an integer that can be negated without overflow.
+func (c *Call) parseNegatableInt(i int) (n int64, ok bool) {
+	if n, ok = c.parseIntArg(i); ok && n == math.MinInt64 {
 		c.Error("ERR value is out of range, value must between -9223372036854775807 and 9223372036854775807")
 		return 0, false
 	}
@@ -241,7 +241,7 @@ func lpos(c *Call) {
 	if !ok {
 		return
 	}
-	l, ok := items[*object.List](c, c.Args[1])
+	l, ok := lookupItems[*object.List](c, c.Args[1])
 	if !ok {
 		return
 	}

@@ -11,13 +11,13 @@ import (
 func init() {
 	const pops, moves = Reads | Removes, Reads | Removes | Grows | Signals
 	beforeTimeout := KeySpec{First: 1, Last: -2, Step: 1}
-	register("list", []Spec{
+	registerCommands("list", []Spec{
 		{Name: "lpop", Arity: -2, Does: pops, Keys: oneKey, Run: popList(object.Left), Summary: "Pops values from the left end of a list."},
 		{Name: "rpop", Arity: -2, Does: pops, Keys: oneKey, Run: popList(object.Right), Summary: "Pops values from the right end of a list."},
 		{Name: "blpop", Arity: -3, Does: pops | Blocks, Keys: beforeTimeout, Run: awaitList(object.Left), Ready: listLength, Summary: "Pops from the left of the first non-empty list, blocking if all are empty."},
 		{Name: "brpop", Arity: -3, Does: pops | Blocks, Keys: beforeTimeout, Run: awaitList(object.Right), Ready: listLength, Summary: "Pops from the right of the first non-empty list, blocking if all are empty."},
-		{Name: "lmpop", Arity: -4, Does: pops, Keys: KeySpec{More: counted(1)}, Run: lmpop, Summary: "Pops values from the first non-empty list."},
-		{Name: "blmpop", Arity: -5, Does: pops | Blocks, Keys: KeySpec{More: counted(2)}, Run: blmpop, Ready: blmpopReady, Summary: "Blocking variant of LMPOP."},
+		{Name: "lmpop", Arity: -4, Does: pops, Keys: KeySpec{More: keysAfterCount(1)}, Run: lmpop, Summary: "Pops values from the first non-empty list."},
+		{Name: "blmpop", Arity: -5, Does: pops | Blocks, Keys: KeySpec{More: keysAfterCount(2)}, Run: blmpop, Ready: blmpopReady, Summary: "Blocking variant of LMPOP."},
 		{Name: "lmove", Arity: 5, Does: moves, Keys: twoKeys, Run: lmove, Summary: "Moves a value from an end of a list to an end of another."},
 		{Name: "blmove", Arity: 6, Does: moves | Blocks, Keys: twoKeys, Run: lmove, Ready: lmoveReady, Summary: "Blocking variant of LMOVE."},
 		{Name: "rpoplpush", Arity: 3, Does: moves, Keys: twoKeys, Run: rpoplpush, Summary: "Like LMOVE with RIGHT LEFT."},
@@ -41,12 +41,12 @@ func valueAt(l *object.List, e object.End) string {
 	return l.At(l.Len() - 1)
 }
 
-// popped must be called after values were removed from one end of a key's list.
-func (c *Call) popped(key []byte, l *object.List, at object.End) {
+// finishPop must be called after values were removed from one end of a key's list.
+func (c *Call) finishPop(key []byte, l *object.List, at object.End) {
 	if at == object.Left {
-		c.changed(key, l, keyspace.ListEvents, "lpop")
+		c.recordChange(key, l, keyspace.ListEvents, "lpop")
 	} else {
-		c.changed(key, l, keyspace.ListEvents, "rpop")
+		c.recordChange(key, l, keyspace.ListEvents, "rpop")
 	}
 }
 
@@ -54,7 +54,7 @@ func (c *Call) popped(key []byte, l *object.List, at object.End) {
 func (c *Call) popOne(key []byte, l *object.List, at object.End) {
 	c.String(valueAt(l, at))
 	l.Trim(at, 1)
-	c.popped(key, l, at)
+	c.finishPop(key, l, at)
 }
 
 // popSome pops up to count values and writes them as an array.
@@ -62,7 +62,7 @@ func (c *Call) popSome(key []byte, l *object.List, at object.End, count int64) {
 	n := int(min(count, int64(l.Len())))
 	if c.writeValues(l, at, 0, n); n > 0 {
 		l.Trim(at, n)
-		c.popped(key, l, at)
+		c.finishPop(key, l, at)
 	}
 }
 
@@ -77,7 +77,7 @@ func popList(at object.End) func(*Call) {
 				return
 			}
 		}
-		switch l, ok := items[*object.List](c, c.Args[1]); {
+		switch l, ok := lookupItems[*object.List](c, c.Args[1]); {
 		case !ok:
 		case l == nil && count < 0:
 			c.Null()
@@ -95,7 +95,7 @@ func popList(at object.End) func(*Call) {
 // the reply is already complete or the command has blocked.
 func (c *Call) firstList(keys [][]byte, timeout time.Duration) (key []byte, l *object.List) {
 	for _, key := range keys {
-		if l, ok := items[*object.List](c, key); !ok {
+		if l, ok := lookupItems[*object.List](c, key); !ok {
 			return nil, nil
 		} else if l != nil {
 			c.Array(2)
@@ -112,7 +112,7 @@ func (c *Call) firstList(keys [][]byte, timeout time.Duration) (key []byte, l *o
 func awaitList(at object.End) func(*Call) {
 	return func(c *Call) {
 		last := len(c.Args) - 1
-		if timeout, ok := c.seconds(last); ok {
+		if timeout, ok := c.parseTimeoutArg(last); ok {
 			if key, l := c.firstList(c.Args[1:last], timeout); l != nil {
 				c.popOne(key, l, at)
 			}
@@ -172,7 +172,7 @@ func lmpop(c *Call) {
 
 func blmpop(c *Call) {
 	if opt, ok := c.lmpopOptions(2); ok {
-		if timeout, ok := c.seconds(1); ok {
+		if timeout, ok := c.parseTimeoutArg(1); ok {
 			opt.pop(c, timeout)
 		}
 	}
@@ -201,25 +201,25 @@ func rpoplpush(c *Call) { c.moveValue(object.Right, object.Left) }
 func (c *Call) moveValue(from, to object.End) {
 	timeout, ok, blocks := time.Duration(0), true, c.spec.Does&Blocks != 0
 	if blocks {
-		if timeout, ok = c.seconds(len(c.Args) - 1); !ok {
+		if timeout, ok = c.parseTimeoutArg(len(c.Args) - 1); !ok {
 			return
 		}
 	}
-	source, ok := items[*object.List](c, c.Args[1])
+	source, ok := lookupItems[*object.List](c, c.Args[1])
 	if source == nil {
 		if ok && !(blocks && c.Block(timeout, c.Args)) {
 			c.Null()
 		}
 		return
 	}
-	target, ok := items[*object.List](c, c.Args[2])
+	target, ok := lookupItems[*object.List](c, c.Args[2])
 	if !ok || target != source && !c.mayGrow(c.DB.Get(c.Args[2])) {
 		return
 	}
 	value := valueAt(source, from)
 	source.Trim(from, 1)
-	c.push(c.Args[2], target, to, []byte(value))
-	c.popped(c.Args[1], source, from)
+	c.pushValues(c.Args[2], target, to, []byte(value))
+	c.finishPop(c.Args[1], source, from)
 	c.String(value)
 }
 

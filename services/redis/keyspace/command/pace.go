@@ -50,8 +50,8 @@ func (c *Call) InTime() bool {
 	return c.stopped == nil
 }
 
-// spend counts work and reports whether the unit may continue.
-func (c *Call) spend(steps int) bool {
+// spendSteps counts work and reports whether the unit may continue.
+func (c *Call) spendSteps(steps int) bool {
 	if c.pace.steps += steps; c.pace.steps >= stride {
 		return c.InTime()
 	}
@@ -59,7 +59,7 @@ func (c *Call) spend(steps int) bool {
 }
 
 // spendOnElement calls spend for looking up, comparing or copying an element of the given length.
-func (c *Call) spendOnElement(length int) bool { return c.spend(16 + length/16) }
+func (c *Call) spendOnElement(length int) bool { return c.spendSteps(16 + length/16) }
 
 // sortPaced is a stable sort that ends early once the unit is stopped. length returns the number of
 // bytes that comparing an element reads.
@@ -72,9 +72,9 @@ func sortPaced[E any](c *Call, all []E, length func(E) int, compare func(a, b E)
 	})
 }
 
-// match is keyspace.Match for names and patterns of any length. It returns false once the unit is
+// matchPattern is keyspace.Match for names and patterns of any length. It returns false once the unit is
 // stopped.
-func match[S string | []byte](c *Call, pattern []byte, name S) bool {
+func matchPattern[S string | []byte](c *Call, pattern []byte, name S) bool {
 	if c.stopped != nil {
 		return false
 	}
@@ -82,5 +82,5 @@ func match[S string | []byte](c *Call, pattern []byte, name S) bool {
 	if steps > maxMatch {
 		c.stopped = errLongMatch
 	}
-	return c.spend(16+steps) && fits
+	return c.spendSteps(16+steps) && fits
 }

@@ -8,7 +8,7 @@ import (
 )
 
 func init() {
-	register("pubsub", []Spec{
+	registerCommands("pubsub", []Spec{
 		{Name: "publish", Arity: 3, Does: Publishes | Signals, Run: publish, Summary: "Sends a message to the subscribers of a channel."},
 		{Name: "spublish", Arity: 3, Does: Publishes | Signals, Run: publish, Summary: "Sends a message to the subscribers of a shard channel."},
 		{Name: "pubsub", Arity: -2, Subcommands: pubsubArities, Does: Reads, Run: pubsub, Summary: "Reports channels and their subscriber counts."},
@@ -37,8 +37,8 @@ func pubsub(c *Call) {
 			return
 		}
 		var names []string
-		for name := range c.subscribers(kind) {
-			if len(c.Args) == 2 || match(c, c.Args[2], name) {
+		for name := range c.countSubscribers(kind) {
+			if len(c.Args) == 2 || matchPattern(c, c.Args[2], name) {
 				names = append(names, name)
 			}
 		}
@@ -48,22 +48,22 @@ func pubsub(c *Call) {
 			c.String(name)
 		}
 	case "numsub", "shardnumsub":
-		clients := c.subscribers(kind)
+		clients := c.countSubscribers(kind)
 		c.Array(2 * len(c.Args[2:]))
 		for _, name := range c.Args[2:] {
 			c.Bulk(name)
 			c.Count(clients[string(name)])
 		}
 	case "numpat":
-		c.Count(len(c.subscribers(keyspace.Pattern)))
+		c.Count(len(c.countSubscribers(keyspace.Pattern)))
 	case "help":
 		c.Array(1)
 		c.Status("PUBSUB CHANNELS [pattern] | NUMSUB [channel ...] | NUMPAT | SHARDCHANNELS [pattern] | SHARDNUMSUB [channel ...]")
 	}
 }
 
-// subscribers returns the number of clients for each topic of a kind.
-func (c *Call) subscribers(kind keyspace.TopicKind) map[string]int {
+// countSubscribers returns the number of clients for each topic of a kind.
+func (c *Call) countSubscribers(kind keyspace.TopicKind) map[string]int {
 	clients := map[string]int{}
 	for s := range c.DB.Subscriptions {
 		if s.Kind == kind {

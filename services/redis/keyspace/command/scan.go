@@ -19,14 +19,14 @@ type Scan struct {
 	Pattern, Type []byte
 }
 
-// matches reports whether a name matches the scan's pattern.
-func matches[S string | []byte](c *Call, s *Scan, name S) bool {
+// matchesScan reports whether a name matches the scan's pattern.
+func matchesScan[S string | []byte](c *Call, s *Scan, name S) bool {
 	// In Redis the empty name matches "*" but not "**".
-	return s.Pattern == nil || match(c, s.Pattern, name) && (len(name) > 0 || len(s.Pattern) <= 1)
+	return s.Pattern == nil || matchPattern(c, s.Pattern, name) && (len(name) > 0 || len(s.Pattern) <= 1)
 }
 
-// cursor parses argument i as C's strtoul does.
-func (c *Call) cursor(i int) (cursor uint64, ok bool) {
+// parseCursor parses argument i as C's strtoul does.
+func (c *Call) parseCursor(i int) (cursor uint64, ok bool) {
 	text, _, _ := bytes.Cut(c.Args[i], []byte{0})
 	digits, negative := bytes.CutPrefix(text, []byte("-"))
 	if !negative {
@@ -50,7 +50,7 @@ func (c *Call) scanOptions(cursor uint64, at int) (s Scan, ok bool) {
 	for i := at + 1; i < len(c.Args); i += 2 {
 		switch word, more := c.Args[i], i+1 < len(c.Args); {
 		case more && Is(word, "count"):
-			n, ok := c.integer(i + 1)
+			n, ok := c.parseIntArg(i + 1)
 			if !ok {
 				return s, false
 			}
@@ -73,15 +73,15 @@ func (c *Call) scanOptions(cursor uint64, at int) (s Scan, ok bool) {
 // scanItems does the common setup of HSCAN, SSCAN and ZSCAN. If ok is false, it has written an
 // error or the reply for a missing key.
 func scanItems[T object.Items](c *Call) (t T, s Scan, ok bool) {
-	cursor, ok := c.cursor(2)
+	cursor, ok := c.parseCursor(2)
 	if !ok {
 		return t, s, false
 	}
-	if c.read(c.Args[1]) == nil {
+	if c.getForRead(c.Args[1]) == nil {
 		c.finishScanReply(len(c.Buf), 0, 0)
 		return t, s, false
 	}
-	if t, ok = items[T](c, c.Args[1]); ok {
+	if t, ok = lookupItems[T](c, c.Args[1]); ok {
 		s, ok = c.scanOptions(cursor, 2)
 	}
 	return t, s, ok
@@ -101,7 +101,7 @@ func (c *Call) finishScanReply(at, n int, cursor uint64) {
 // randomCount parses the count (argument 2) of HRANDFIELD, ZRANDMEMBER or SRANDMEMBER. pairs is
 // true if it is followed by word, which is WITHVALUES or WITHSCORES.
 func (c *Call) randomCount(word string) (count int64, pairs, ok bool) {
-	if count, ok = c.negatable(2); !ok {
+	if count, ok = c.parseNegatableInt(2); !ok {
 		return 0, false, false
 	}
 	switch pairs = len(c.Args) > 3; {
@@ -115,9 +115,9 @@ func (c *Call) randomCount(word string) (count int64, pairs, ok bool) {
 	return 0, false, false
 }
 
-// sample writes an array of random elements with indexes below n. They are distinct, unless count
+// writeRandomSample writes an array of random elements with indexes below n. They are distinct, unless count
 // is negative. write writes one reply for an index, or two if pairs is set.
-func (c *Call) sample(n int, count int64, pairs bool, write func(i int)) {
+func (c *Call) writeRandomSample(n int, count int64, pairs bool, write func(i int)) {
 	const shortest = len("$0\r\n\r\n")
 	size := min(count, int64(n))
 	if count < 0 && n > 0 {
@@ -136,7 +136,7 @@ func (c *Call) sample(n int, count int64, pairs bool, write func(i int)) {
 	if count > 0 && count < int64(n) {
 		moved = make(map[int]int, size)
 	}
-	for k := 0; k < int(size) && !c.Full() && c.spend(16); k++ {
+	for k := 0; k < int(size) && !c.Full() && c.spendSteps(16); k++ {
 		i := k
 		if count < 0 {
 			i = rand.IntN(n)

@@ -39,19 +39,19 @@ var _ DB = (*Scratch)(nil)
 
 func (s *Scratch) Err() error                  { return s.err }
 func (s *Scratch) Now() int64                  { return s.Time }
-func (s *Scratch) Expect(key []byte)           { s.key(key) }
+func (s *Scratch) Expect(key []byte)           { s.fetchedKey(key) }
 func (s *Scratch) Space() error                { return nil }
 func (s *Scratch) Largest() int64              { return math.MaxInt64 }
-func (s *Scratch) KeyVersion(key []byte) int64 { return s.key(key).Version }
+func (s *Scratch) KeyVersion(key []byte) int64 { return s.fetchedKey(key).Version }
 
-func (s *Scratch) Get(key []byte) *object.Object { return s.key(key).Object }
-func (s *Scratch) Changed(key []byte)            { s.key(key).change() }
+func (s *Scratch) Get(key []byte) *object.Object { return s.fetchedKey(key).Object }
+func (s *Scratch) Changed(key []byte)            { s.fetchedKey(key).markChanged() }
 
 func (s *Scratch) Subscriptions(func(keyspace.Subscription) bool) {}
 
-func (f *Fetched) change() { f.Changed, f.Version = true, f.Version+1 }
+func (f *Fetched) markChanged() { f.Changed, f.Version = true, f.Version+1 }
 
-func (s *Scratch) key(key []byte) *Fetched {
+func (s *Scratch) fetchedKey(key []byte) *Fetched {
 	f := s.Keys[string(key)]
 	if f == nil {
 		if f = new(Fetched); s.Fetch != nil && s.err == nil {
@@ -64,30 +64,30 @@ func (s *Scratch) key(key []byte) *Fetched {
 	}
 	if o := f.Object; o != nil && o.Expires != 0 && o.Expires < s.Time {
 		f.Object = nil
-		f.change()
+		f.markChanged()
 		s.Notify(keyspace.ExpiredEvents, "expired", key)
 	}
 	return f
 }
 
 func (s *Scratch) Put(key []byte, o object.Object) *object.Object {
-	f := s.key(key)
+	f := s.fetchedKey(key)
 	if f.Object == nil {
 		s.Notify(keyspace.NewKeyEvents, "new", key)
 	}
 	o.Bytes = bytes.Clone(o.Bytes)
 	f.Object = &o
-	f.change()
+	f.markChanged()
 	return f.Object
 }
 
 func (s *Scratch) Delete(key []byte) bool {
-	f := s.key(key)
+	f := s.fetchedKey(key)
 	if f.Object == nil {
 		return false
 	}
 	f.Object = nil
-	f.change()
+	f.markChanged()
 	return true
 }
 

@@ -11,8 +11,8 @@ import (
 )
 
 func init() {
-	keys := KeySpec{More: counted(2)}
-	register("scripting", []Spec{
+	keys := KeySpec{More: keysAfterCount(2)}
+	registerCommands("scripting", []Spec{
 		{Name: "eval", Arity: -3, Does: Scripted | Signals, Keys: keys, Run: eval, Summary: "Runs a Lua script atomically."},
 		{Name: "eval_ro", Arity: -3, Does: Reads, Keys: keys, Run: eval, Summary: "Runs a Lua script that only reads."},
 	})

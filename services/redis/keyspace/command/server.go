@@ -3,11 +3,11 @@ package command
 import "strconv"
 
 func init() {
-	register("connection", []Spec{
+	registerCommands("connection", []Spec{
 		{Name: "ping", Arity: -1, Run: ping, Summary: "Answers PONG, or with its argument."},
 		{Name: "echo", Arity: 2, Run: func(c *Call) { c.Bulk(c.Args[1]) }, Summary: "Answers with its argument."},
 	})
-	register("server", []Spec{
+	registerCommands("server", []Spec{
 		{Name: "time", Arity: 1, Run: timeCommand, Summary: "Returns the server time that key expiry uses."},
 	})
 }

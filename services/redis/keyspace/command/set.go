@@ -15,7 +15,7 @@ import (
 const stores = Reads | Grows | Removes
 
 func init() {
-	register("set", []Spec{
+	registerCommands("set", []Spec{
 		{Name: "sadd", Arity: -3, Does: Grows, Keys: oneKey, Run: sadd, Summary: "Adds members to a set."},
 		{Name: "srem", Arity: -3, Does: Removes, Keys: oneKey, Run: srem, Summary: "Removes members from a set."},
 		{Name: "smove", Arity: 4, Does: Grows | Removes, Keys: twoKeys, Run: smove, Summary: "Moves a member from one set to another."},
@@ -33,7 +33,7 @@ func init() {
 		{Name: "sinterstore", Arity: -3, Does: stores, Keys: allKeys, Run: setStore(setInter), Summary: "Stores what SINTER returns."},
 		{Name: "sunionstore", Arity: -3, Does: stores, Keys: allKeys, Run: setStore(setUnion), Summary: "Stores what SUNION returns."},
 		{Name: "sdiffstore", Arity: -3, Does: stores, Keys: allKeys, Run: setStore(setDiff), Summary: "Stores what SDIFF returns."},
-		{Name: "sintercard", Arity: -3, Does: Reads, Keys: KeySpec{More: counted(1)}, Run: sintercard, Summary: "Counts what SINTER returns."},
+		{Name: "sintercard", Arity: -3, Does: Reads, Keys: KeySpec{More: keysAfterCount(1)}, Run: sintercard, Summary: "Counts what SINTER returns."},
 	})
 }
 
@@ -63,14 +63,14 @@ var noSet = new(object.Set)
 
 // setOf returns the set stored at a key, or noSet if the key does not exist.
 func (c *Call) setOf(key []byte) (*object.Set, bool) {
-	s, ok := items[*object.Set](c, key)
+	s, ok := lookupItems[*object.Set](c, key)
 	return cmp.Or(s, noSet), ok
 }
 
 // addToSet adds members to a set returned by setOf, and returns how many were new.
 func (c *Call) addToSet(key []byte, s *object.Set, members [][]byte) (added int) {
 	if s == noSet {
-		s = create[*object.Set](c, key, object.KindSet)
+		s = createItems[*object.Set](c, key, object.KindSet)
 	}
 	for _, member := range members {
 		if s.Insert(member) {
@@ -78,7 +78,7 @@ func (c *Call) addToSet(key []byte, s *object.Set, members [][]byte) (added int)
 		}
 	}
 	if added > 0 {
-		c.changed(key, s, keyspace.SetEvents, "sadd")
+		c.recordChange(key, s, keyspace.SetEvents, "sadd")
 	}
 	return added
 }
@@ -99,7 +99,7 @@ func srem(c *Call) {
 		s.Remove(member)
 	}
 	if c.Count(before - s.Len()); s.Len() < before {
-		c.changed(c.Args[1], s, keyspace.SetEvents, "srem")
+		c.recordChange(c.Args[1], s, keyspace.SetEvents, "srem")
 	}
 }
 
@@ -118,7 +118,7 @@ func smove(c *Call) {
 	}
 	c.Flag(from.Has(c.Args[3]))
 	if !bytes.Equal(c.Args[1], c.Args[2]) && from.Remove(c.Args[3]) {
-		c.changed(c.Args[1], from, keyspace.SetEvents, "srem")
+		c.recordChange(c.Args[1], from, keyspace.SetEvents, "srem")
 		c.addToSet(c.Args[2], to, c.Args[3:])
 	}
 }
@@ -150,7 +150,7 @@ func spop(c *Call) {
 		s.Remove(member)
 	}
 	if n > 0 {
-		c.changed(c.Args[1], s, keyspace.SetEvents, "spop")
+		c.recordChange(c.Args[1], s, keyspace.SetEvents, "spop")
 	}
 }
 
@@ -200,7 +200,7 @@ func srandmember(c *Call) {
 	switch s, ok := c.setOf(c.Args[1]); {
 	case !ok:
 	case len(c.Args) == 3:
-		c.sample(s.Len(), count, false, func(i int) { c.Bulk(s.At(i)) })
+		c.writeRandomSample(s.Len(), count, false, func(i int) { c.Bulk(s.At(i)) })
 	case s == noSet:
 		c.Null()
 	default:
@@ -215,7 +215,7 @@ func sscan(c *Call) {
 	}
 	at, n := len(c.Buf), 0
 	cursor := s.Scan(scan.Cursor, scan.Count, func(member []byte) {
-		if matches(c, &scan, member) {
+		if matchesScan(c, &scan, member) {
 			c.Bulk(member)
 			n++
 		}

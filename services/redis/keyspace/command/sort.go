@@ -12,7 +12,7 @@ import (
 )
 
 func init() {
-	register("generic", []Spec{
+	registerCommands("generic", []Spec{
 		{Name: "sort", Arity: -2, Does: Reads | Grows | Removes | Signals, Keys: KeySpec{First: 1, Last: 1, Step: 1, More: sortTarget}, Run: sortKey,
 			Summary: "Sorts a list, set or sorted set, and returns or stores the result."},
 		{Name: "sort_ro", Arity: -2, Does: Reads, Keys: oneKey, Run: sortKey, Summary: "Read-only variant of SORT."},
@@ -81,7 +81,7 @@ func newSortPattern(text []byte) (p sortPattern) {
 	return p
 }
 
-func (s *sorting) options(c *Call) (ok bool) {
+func (s *sorting) parseOptions(c *Call) (ok bool) {
 	s.count = -1
 	for i := 2; i < len(c.Args); i++ {
 		switch word, more := c.Args[i], len(c.Args)-i-1; {
@@ -112,22 +112,22 @@ func (s *sorting) options(c *Call) (ok bool) {
 	return true
 }
 
-// spend accounts for a key or value, and reports whether the command may continue.
-func (s *sorting) spend(c *Call, bytes int) bool {
+// spendBytes accounts for a key or value, and reports whether the command may continue.
+func (s *sorting) spendBytes(c *Call, bytes int) bool {
 	if s.work += sortStep + bytes; s.work > maxSortWork {
 		c.stopped = errLongSort
 	}
-	return c.spend(sortStep+bytes) && !c.Stopped()
+	return c.spendSteps(sortStep+bytes) && !c.Stopped()
 }
 
-// lookup returns the value that a pattern selects for an element.
-func (s *sorting) lookup(c *Call, p *sortPattern, element string) (value string, found bool) {
+// lookupPattern returns the value that a pattern selects for an element.
+func (s *sorting) lookupPattern(c *Call, p *sortPattern, element string) (value string, found bool) {
 	length := len(p.before) + len(element) + len(p.after)
-	if !s.spend(c, length+len(p.field)) || !p.starred || length > keyspace.MaxKey {
+	if !s.spendBytes(c, length+len(p.field)) || !p.starred || length > keyspace.MaxKey {
 		return element, p.self
 	}
 	s.key = append(append(append(s.key[:0], p.before...), element...), p.after...)
-	o := c.read(s.key)
+	o := c.getForRead(s.key)
 	if o == nil {
 		return "", false
 	}
@@ -136,7 +136,7 @@ func (s *sorting) lookup(c *Call, p *sortPattern, element string) (value string,
 	} else if o.Items == nil && p.field == nil {
 		value, found = string(o.Bytes), true
 	}
-	return value, s.spend(c, len(value)) && found
+	return value, s.spendBytes(c, len(value)) && found
 }
 
 // sortElements returns the elements of an object in its natural order.
@@ -178,7 +178,7 @@ func (c *Call) sortElements(o *object.Object) (elements []sortElement, ok bool) 
 func (s *sorting) computeSortKey(c *Call, e *sortElement) bool {
 	text, found := e.value, true
 	if s.by != nil {
-		text, found = s.lookup(c, s.by, e.value)
+		text, found = s.lookupPattern(c, s.by, e.value)
 	}
 	if !found {
 		return true
@@ -210,8 +210,8 @@ func (s *sorting) compare(a, b sortElement) int {
 	return -1
 }
 
-// order sorts the elements, and returns those within LIMIT.
-func (s *sorting) order(c *Call, elements []sortElement) (part []sortElement, ok bool) {
+// sortAndLimit sorts the elements, and returns those within LIMIT.
+func (s *sorting) sortAndLimit(c *Call, elements []sortElement) (part []sortElement, ok bool) {
 	if !s.unsorted {
 		for i := range elements {
 			if !c.spendOnElement(len(elements[i].value)) {
@@ -232,11 +232,11 @@ func (s *sorting) order(c *Call, elements []sortElement) (part []sortElement, ok
 	return part, true
 }
 
-// results yields the values of the GET patterns for each element.
-func (s *sorting) results(c *Call, elements []sortElement, yield func(value string, found bool)) {
+// eachResult yields the values of the GET patterns for each element.
+func (s *sorting) eachResult(c *Call, elements []sortElement, yield func(value string, found bool)) {
 	for _, e := range elements {
 		for i := range s.gets {
-			value, found := s.lookup(c, &s.gets[i], e.value)
+			value, found := s.lookupPattern(c, &s.gets[i], e.value)
 			if c.Stopped() {
 				return
 			}
@@ -250,10 +250,10 @@ func (s *sorting) results(c *Call, elements []sortElement, yield func(value stri
 
 func sortKey(c *Call) {
 	var s sorting
-	if !s.options(c) {
+	if !s.parseOptions(c) {
 		return
 	}
-	o := c.read(c.Args[1])
+	o := c.getForRead(c.Args[1])
 	elements, ok := c.sortElements(o)
 	if !ok {
 		return
@@ -267,7 +267,7 @@ func sortKey(c *Call) {
 			s.descending = false
 		}
 	}
-	if elements, ok = s.order(c, elements); !ok {
+	if elements, ok = s.sortAndLimit(c, elements); !ok {
 		return
 	}
 	if s.gets == nil {
@@ -278,7 +278,7 @@ func sortKey(c *Call) {
 		return
 	}
 	c.Array(len(elements) * len(s.gets))
-	s.results(c, elements, func(value string, found bool) {
+	s.eachResult(c, elements, func(value string, found bool) {
 		if found {
 			c.String(value)
 		} else {
@@ -290,7 +290,7 @@ func sortKey(c *Call) {
 // storeResult implements the STORE option.
 func (s *sorting) storeResult(c *Call, elements []sortElement) {
 	key, l := c.Args[s.store], new(object.List)
-	s.results(c, elements, func(value string, _ bool) { l.Push(object.Right, []byte(value)) })
+	s.eachResult(c, elements, func(value string, _ bool) { l.Push(object.Right, []byte(value)) })
 	if c.Count(l.Len()); l.Empty() {
 		c.deleteKey(key)
 		return

@@ -103,8 +103,8 @@ var (
 	allKeys = KeySpec{First: 1, Last: -1, Step: 1}
 )
 
-// counted returns a More function for keys that follow their count, which is argument at.
-func counted(at int) func([][]byte) [][]byte {
+// keysAfterCount returns a More function for keys that follow their count, which is argument at.
+func keysAfterCount(at int) func([][]byte) [][]byte {
 	return func(args [][]byte) [][]byte {
 		n, ok := parseInt(args[at])
 		if !ok || n < 0 || n > int64(len(args)-at-1) {
@@ -159,18 +159,18 @@ func (s *Spec) AppendKeys(keys, args [][]byte) [][]byte {
 // a Go map would take a twentieth of the time of a GET.
 var specs [1024][]*Spec
 
-// bucket is a cheap case-insensitive hash of a command name.
-func bucket(name []byte) int {
+// hashCommandName is a cheap case-insensitive hash of a command name.
+func hashCommandName(name []byte) int {
 	n := len(name)
 	return (n + 13*int(name[0]|0x20) + 61*int(name[n/2]|0x20) + 199*int(name[n-1]|0x20)) % len(specs)
 }
 
-// register is called from each file's init function. A variable that lists all tables would be an
+// registerCommands is called from each file's init function. A variable that lists all tables would be an
 // initialization cycle, because scripts look up commands.
-func register(group string, table []Spec) {
+func registerCommands(group string, table []Spec) {
 	for i := range table {
 		s := &table[i]
-		b := &specs[bucket([]byte(s.Name))]
+		b := &specs[hashCommandName([]byte(s.Name))]
 		s.Group, *b = group, append(*b, s)
 	}
 }
@@ -180,7 +180,7 @@ func Lookup(name []byte) *Spec {
 	if len(name) == 0 {
 		return nil
 	}
-	for _, s := range specs[bucket(name)] {
+	for _, s := range specs[hashCommandName(name)] {
 		if Is(name, s.Name) {
 			return s
 		}

@@ -10,7 +10,7 @@ import (
 )
 
 func init() {
-	register("stream", []Spec{
+	registerCommands("stream", []Spec{
 		{Name: "xadd", Arity: -5, Does: Grows | Signals, Keys: oneKey, Run: xadd, Summary: "Adds an entry to a stream, and optionally trims the stream."},
 		{Name: "xlen", Arity: 2, Does: Reads, Keys: oneKey, Run: xlen, Summary: "Counts the entries of a stream."},
 		{Name: "xrange", Arity: -4, Does: Reads, Keys: oneKey, Run: func(c *Call) { xrange(c, false) }, Summary: "Returns the entries between two IDs."},
@@ -170,13 +170,13 @@ type trimming struct {
 	limited        bool
 }
 
-// option parses the option at argument i and returns the number of arguments consumed, or 0 if it
+// parseOption parses the option at argument i and returns the number of arguments consumed, or 0 if it
 // is not a trimming option.
-func (t *trimming) option(c *Call, i int) (n int, ok bool) {
+func (t *trimming) parseOption(c *Call, i int) (n int, ok bool) {
 	word, left := c.Args[i], len(c.Args)-i-1
 	if left > 0 && Is(word, "limit") {
 		t.limited = true
-		if t.limit, ok = c.integer(i + 1); ok && t.limit < 0 {
+		if t.limit, ok = c.parseIntArg(i + 1); ok && t.limit < 0 {
 			c.Error("ERR The LIMIT argument must be >= 0.")
 			return 0, false
 		}
@@ -197,15 +197,15 @@ func (t *trimming) option(c *Call, i int) (n int, ok bool) {
 		return n, ok
 	}
 	t.byLength = true
-	if t.length, ok = c.integer(i + n - 1); ok && t.length < 0 {
+	if t.length, ok = c.parseIntArg(i + n - 1); ok && t.length < 0 {
 		c.Error("ERR The MAXLEN argument must be >= 0.")
 		return 0, false
 	}
 	return n, ok
 }
 
-// check validates the combination of options after parsing.
-func (t *trimming) check(c *Call, required bool) bool {
+// validateOptions validates the combination of options after parsing.
+func (t *trimming) validateOptions(c *Call, required bool) bool {
 	switch none := !t.byLength && !t.byID; {
 	case none && t.limit != 0:
 		c.Error("ERR syntax error, LIMIT cannot be used without specifying a trimming strategy")
@@ -238,7 +238,7 @@ func (t *trimming) trim(c *Call, s *object.Stream) (n int) {
 		s.Remove(0)
 	}
 	if n > 0 {
-		c.changed(c.Args[1], s, keyspace.StreamEvents, "xtrim")
+		c.recordChange(c.Args[1], s, keyspace.StreamEvents, "xtrim")
 	}
 	return n
 }
@@ -272,7 +272,7 @@ func (w wantedID) nextAfter(last object.StreamID) (object.StreamID, bool) {
 // xaddOptions parses the arguments of XADD, and returns its options, ID and fields.
 func xaddOptions(c *Call) (t trimming, mustExist bool, w wantedID, fields [][]byte, ok bool) {
 	for i, n := 2, 0; i < len(c.Args); i += max(n, 1) {
-		if n, ok = t.option(c, i); !ok {
+		if n, ok = t.parseOption(c, i); !ok {
 			return t, false, w, nil, false
 		}
 		if Is(c.Args[i], "nomkstream") {
@@ -284,7 +284,7 @@ func xaddOptions(c *Call) (t trimming, mustExist bool, w wantedID, fields [][]by
 		}
 	}
 	switch {
-	case !ok || !t.check(c, false):
+	case !ok || !t.validateOptions(c, false):
 	case len(fields) == 0 || len(fields)%2 != 0:
 		c.Error(WrongArity("xadd"))
 	case !w.anySeq && w.id.IsZero():
@@ -307,7 +307,7 @@ func xadd(c *Call) {
 			t.trim(c, s) // otherwise a stream that is trimmed only by XADD would stay full
 		}
 	}
-	s, ok := items[*object.Stream](c, key)
+	s, ok := lookupItems[*object.Stream](c, key)
 	switch {
 	case !ok:
 		return
@@ -315,7 +315,7 @@ func xadd(c *Call) {
 		c.Null()
 		return
 	case s == nil: // a new stream accepts any ID
-		s = create[*object.Stream](c, key, object.KindStream)
+		s = createItems[*object.Stream](c, key, object.KindStream)
 	}
 	switch id, ok := wanted.nextAfter(s.Head().Last); {
 	case s.Head().Last == object.MaxStreamID:
@@ -324,7 +324,7 @@ func xadd(c *Call) {
 		c.Error("ERR The ID specified in XADD is equal or smaller than the target stream top item")
 	default:
 		s.Append(id, fields)
-		c.changed(key, s, keyspace.StreamEvents, "xadd")
+		c.recordChange(key, s, keyspace.StreamEvents, "xadd")
 		t.trim(c, s)
 		c.replyID(id)
 	}
@@ -333,7 +333,7 @@ func xadd(c *Call) {
 func xtrim(c *Call) {
 	var t trimming
 	for i := 2; i < len(c.Args); {
-		n, ok := t.option(c, i)
+		n, ok := t.parseOption(c, i)
 		if !ok {
 			return
 		}
@@ -342,10 +342,10 @@ func xtrim(c *Call) {
 			return
 		}
 	}
-	if !t.check(c, true) {
+	if !t.validateOptions(c, true) {
 		return
 	}
-	if s, ok := items[*object.Stream](c, c.Args[1]); s != nil {
+	if s, ok := lookupItems[*object.Stream](c, c.Args[1]); s != nil {
 		c.Count(t.trim(c, s))
 	} else if ok {
 		c.Int(0)
@@ -353,7 +353,7 @@ func xtrim(c *Call) {
 }
 
 func xlen(c *Call) {
-	if s, ok := items[*object.Stream](c, c.Args[1]); s != nil {
+	if s, ok := lookupItems[*object.Stream](c, c.Args[1]); s != nil {
 		c.Count(s.Len())
 	} else if ok {
 		c.Int(0)
@@ -372,12 +372,12 @@ func xrange(c *Call, reverse bool) {
 			c.Error(errSyntax)
 			return
 		}
-		count, ok = c.integer(i + 1)
+		count, ok = c.parseIntArg(i + 1)
 	}
 	if !ok {
 		return
 	}
-	switch s, ok := items[*object.Stream](c, c.Args[1]); {
+	switch s, ok := lookupItems[*object.Stream](c, c.Args[1]); {
 	case !ok:
 	case s == nil:
 		c.Array(0)
@@ -390,7 +390,7 @@ func xrange(c *Call, reverse bool) {
 }
 
 func xdel(c *Call) {
-	s, ok := items[*object.Stream](c, c.Args[1])
+	s, ok := lookupItems[*object.Stream](c, c.Args[1])
 	if ok && s == nil {
 		c.Int(0)
 	}
@@ -408,7 +408,7 @@ func xdel(c *Call) {
 	}
 	if s.Len() < before {
 		s.SetHead(head)
-		c.changed(c.Args[1], s, keyspace.StreamEvents, "xdel")
+		c.recordChange(c.Args[1], s, keyspace.StreamEvents, "xdel")
 	}
 	c.Count(before - s.Len())
 }
@@ -421,7 +421,7 @@ func xsetidOptions(c *Call) (h object.StreamHead, ok bool) {
 	for i := 3; ok && i < len(c.Args); i += 2 {
 		switch more := i+1 < len(c.Args); {
 		case more && Is(c.Args[i], "entriesadded"):
-			if h.Added, ok = c.integer(i + 1); ok && h.Added < 0 {
+			if h.Added, ok = c.parseIntArg(i + 1); ok && h.Added < 0 {
 				c.Error("ERR entries_added must be positive")
 				return h, false
 			}
@@ -443,7 +443,7 @@ func xsetid(c *Call) {
 	if !ok {
 		return
 	}
-	switch s, ok := items[*object.Stream](c, c.Args[1]); {
+	switch s, ok := lookupItems[*object.Stream](c, c.Args[1]); {
 	case !ok:
 	case s == nil:
 		c.Error(errNoSuchKey)
@@ -459,7 +459,7 @@ func xsetid(c *Call) {
 			h.MaxDeleted = s.Head().MaxDeleted
 		}
 		s.SetHead(h)
-		c.changed(c.Args[1], s, keyspace.StreamEvents, "xsetid")
+		c.recordChange(c.Args[1], s, keyspace.StreamEvents, "xsetid")
 		c.OK()
 	}
 }

@@ -8,7 +8,7 @@ import (
 )
 
 func init() {
-	register("stream", []Spec{
+	registerCommands("stream", []Spec{
 		{Name: "xclaim", Arity: -6, Does: Reads | Alters, Keys: oneKey, Run: xclaim, Summary: "Gives pending entries to another consumer."},
 		{Name: "xautoclaim", Arity: -6, Does: Reads | Alters, Keys: oneKey, Run: xautoclaim,
 			Summary: "Gives a consumer the entries that have been pending for long."},
@@ -47,7 +47,7 @@ func (cl *claim) claimEntry(c *Call, id object.StreamID) {
 		cl.group.Acknowledge(p)
 		cl.dropped = append(cl.dropped, id)
 		return
-	case !found, p == nil && !cl.force, p != nil && c.idle(p.Delivered) < cl.minIdle:
+	case !found, p == nil && !cl.force, p != nil && c.idleMillis(p.Delivered) < cl.minIdle:
 		return
 	case p != nil:
 		deliveries = p.Deliveries
@@ -68,8 +68,8 @@ func (cl *claim) claimEntry(c *Call, id object.StreamID) {
 	}
 }
 
-// options parses the options of XCLAIM starting at argument i, and returns the LASTID.
-func (cl *claim) options(c *Call, i int) (last object.StreamID, ok bool) {
+// parseOptions parses the options of XCLAIM starting at argument i, and returns the LASTID.
+func (cl *claim) parseOptions(c *Call, i int) (last object.StreamID, ok bool) {
 	now := c.DB.Now()
 	for ok = true; ok && i < len(c.Args); i++ {
 		switch word, more := c.Args[i], i+1 < len(c.Args); {
@@ -117,7 +117,7 @@ func xclaim(c *Call) {
 		}
 		ids = append(ids, id)
 	}
-	last, ok := cl.options(c, 5+len(ids))
+	last, ok := cl.parseOptions(c, 5+len(ids))
 	if !ok || !c.mayConsume(cl.stream, cl.group, c.Args[3]) {
 		return
 	}

@@ -12,7 +12,7 @@ import (
 // Consuming has the effect Alters, not Grows, because a full disk must not prevent workers from
 // draining a queue. See mayConsume.
 func init() {
-	register("stream", []Spec{
+	registerCommands("stream", []Spec{
 		{Name: "xgroup", Arity: -2, Subcommands: xgroupArities, Does: Alters | Signals, Keys: KeySpec{First: 2, Last: 2, Step: 1}, Run: xgroup,
 			Summary: "Creates, moves and removes the groups of a stream, and their consumers."},
 		{Name: "xack", Arity: -4, Does: Alters, Keys: oneKey, Run: xack, Summary: "Acknowledges pending entries of a consumer group."},
@@ -38,7 +38,7 @@ func (c *Call) groupName(name []byte) bool {
 
 // streamGroup returns the stream named by argument 1 and the consumer group named by argument 2.
 func (c *Call) streamGroup() (s *object.Stream, g *object.Group, ok bool) {
-	if s, ok = items[*object.Stream](c, c.Args[1]); s != nil {
+	if s, ok = lookupItems[*object.Stream](c, c.Args[1]); s != nil {
 		g = s.Group(c.Args[2])
 	}
 	if ok && g == nil {
@@ -88,7 +88,7 @@ func xgroup(c *Call) {
 	if !ok {
 		return
 	}
-	s, ok := items[*object.Stream](c, key)
+	s, ok := lookupItems[*object.Stream](c, key)
 	var g *object.Group
 	if s != nil {
 		g = s.Group(c.Args[3])
@@ -112,7 +112,7 @@ func xgroup(c *Call) {
 		xgroupDeleteConsumer(c, s, g)
 	default:
 		g.Destroy()
-		c.changed(key, s, keyspace.StreamEvents, "xgroup-destroy")
+		c.recordChange(key, s, keyspace.StreamEvents, "xgroup-destroy")
 		c.Int(1)
 	}
 }
@@ -125,7 +125,7 @@ func xgroupOptions(c *Call, sub string) (read int64, makes, ok bool) {
 			makes = true
 		case Is(c.Args[i], "entriesread") && i+1 < len(c.Args):
 			i++
-			if read, ok = c.integer(i); ok && read < object.UnknownRead {
+			if read, ok = c.parseIntArg(i); ok && read < object.UnknownRead {
 				c.Error("ERR value for ENTRIESREAD must be positive or -1")
 				ok = false
 			}
@@ -156,10 +156,10 @@ func xgroupCreate(c *Call, s *object.Stream, read int64) {
 		c.Error("BUSYGROUP Consumer Group name already exists")
 	case c.groupName(name) && c.requireEffects(Grows, key):
 		if s == nil {
-			s = create[*object.Stream](c, key, object.KindStream)
+			s = createItems[*object.Stream](c, key, object.KindStream)
 		}
 		s.CreateGroup(name, last, read)
-		c.changed(key, s, keyspace.StreamEvents, "xgroup-create")
+		c.recordChange(key, s, keyspace.StreamEvents, "xgroup-create")
 		c.OK()
 	}
 }
@@ -175,7 +175,7 @@ func xgroupSetID(c *Call, s *object.Stream, g *object.Group, read int64) {
 	}
 	if ok {
 		g.Move(last, read)
-		c.changed(c.Args[2], s, keyspace.StreamEvents, "xgroup-setid")
+		c.recordChange(c.Args[2], s, keyspace.StreamEvents, "xgroup-setid")
 		c.OK()
 	}
 }
@@ -198,11 +198,11 @@ func xgroupDeleteConsumer(c *Call, s *object.Stream, g *object.Group) {
 	}
 	c.Count(consumer.Len())
 	g.RemoveConsumer(consumer)
-	c.changed(c.Args[2], s, keyspace.StreamEvents, "xgroup-delconsumer")
+	c.recordChange(c.Args[2], s, keyspace.StreamEvents, "xgroup-delconsumer")
 }
 
 func xack(c *Call) {
-	s, ok := items[*object.Stream](c, c.Args[1])
+	s, ok := lookupItems[*object.Stream](c, c.Args[1])
 	var g *object.Group
 	if s != nil {
 		g = s.Group(c.Args[2])
@@ -233,7 +233,7 @@ func xpending(c *Call) {
 		return
 	}
 	if len(rest) >= 3 && len(rest) <= 6 && Is(rest[0], "idle") {
-		if minIdle, ok = c.integer(4); !ok {
+		if minIdle, ok = c.parseIntArg(4); !ok {
 			return
 		}
 		rest = rest[2:]
@@ -242,7 +242,7 @@ func xpending(c *Call) {
 		c.Error(errSyntax)
 		return
 	}
-	count, ok := c.integer(len(c.Args) - len(rest) + 2)
+	count, ok := c.parseIntArg(len(c.Args) - len(rest) + 2)
 	if !ok {
 		return
 	}
@@ -261,9 +261,9 @@ func xpending(c *Call) {
 	}
 }
 
-// idle returns the milliseconds since a time, but never a negative number, because the time may
+// idleMillis returns the milliseconds since a time, but never a negative number, because the time may
 // come from another leader's clock.
-func (c *Call) idle(since int64) int64 { return max(c.DB.Now()-since, 0) }
+func (c *Call) idleMillis(since int64) int64 { return max(c.DB.Now()-since, 0) }
 
 func (c *Call) replyPending(list *object.PendingList, first, last object.StreamID, count, minIdle int64) {
 	at, n := len(c.Buf), 0
@@ -271,7 +271,7 @@ func (c *Call) replyPending(list *object.PendingList, first, last object.StreamI
 		if int64(n) >= count || last.Less(p.ID) {
 			break
 		}
-		if idle := c.idle(p.Delivered); idle >= minIdle {
+		if idle := c.idleMillis(p.Delivered); idle >= minIdle {
 			c.Array(4)
 			c.replyID(p.ID)
 			c.String(p.Consumer.Name)

@@ -7,7 +7,7 @@ import (
 )
 
 func init() {
-	register("stream", []Spec{
+	registerCommands("stream", []Spec{
 		{Name: "xinfo", Arity: -2, Subcommands: xinfoArities, Does: Reads, Keys: KeySpec{First: 2, Last: 2, Step: 1}, Run: xinfo,
 			Summary: "Describes a stream, its groups, or the consumers of one."},
 	})
@@ -22,7 +22,7 @@ func xinfo(c *Call) {
 		c.Status("XINFO STREAM key [FULL [COUNT n]] | GROUPS key | CONSUMERS key group")
 		return
 	}
-	switch s, ok := items[*object.Stream](c, c.Args[2]); {
+	switch s, ok := lookupItems[*object.Stream](c, c.Args[2]); {
 	case !ok:
 	case s == nil:
 		c.Error(errNoSuchKey)
@@ -39,14 +39,14 @@ func xinfo(c *Call) {
 	case len(c.Args) != 6 || !Is(c.Args[4], "count"):
 		c.streamSubcommandSyntax()
 	default:
-		if count, ok := c.integer(5); ok {
+		if count, ok := c.parseIntArg(5); ok {
 			xinfoFull(c, s, count)
 		}
 	}
 }
 
-// named writes the name of a map entry. The caller writes the value.
-func (c *Call) named(name string) *Call {
+// writeFieldName writes the name of a map entry. The caller writes the value.
+func (c *Call) writeFieldName(name string) *Call {
 	c.String(name)
 	return c
 }
@@ -55,25 +55,25 @@ func xinfoGroups(c *Call, s *object.Stream) {
 	c.Array(s.GroupCount())
 	for g := range s.Groups {
 		c.Map(6)
-		c.named("name").String(g.Name)
-		c.named("consumers").Count(g.ConsumerCount())
-		c.named("pending").Count(g.Len())
+		c.writeFieldName("name").String(g.Name)
+		c.writeFieldName("consumers").Count(g.ConsumerCount())
+		c.writeFieldName("pending").Count(g.Len())
 		xinfoProgress(c, g)
 	}
 }
 
 // xinfoProgress writes three map entries.
 func xinfoProgress(c *Call, g *object.Group) {
-	c.named("last-delivered-id").replyID(g.Last)
-	if c.named("entries-read"); g.Read == object.UnknownRead {
+	c.writeFieldName("last-delivered-id").replyID(g.Last)
+	if c.writeFieldName("entries-read"); g.Read == object.UnknownRead {
 		c.Null()
 	} else {
 		c.Int(g.Read)
 	}
 	if lag, known := g.Lag(); known {
-		c.named("lag").Int(lag)
+		c.writeFieldName("lag").Int(lag)
 	} else {
-		c.named("lag").Null()
+		c.writeFieldName("lag").Null()
 	}
 }
 
@@ -85,35 +85,35 @@ func xinfoConsumers(c *Call, g *object.Group) {
 	c.Array(g.ConsumerCount())
 	for consumer := range g.Consumers {
 		c.Map(3)
-		c.named("name").String(consumer.Name)
-		c.named("pending").Count(consumer.Len())
-		c.named("idle").Int(c.idle(consumer.Seen))
+		c.writeFieldName("name").String(consumer.Name)
+		c.writeFieldName("pending").Count(consumer.Len())
+		c.writeFieldName("idle").Int(c.idleMillis(consumer.Seen))
 	}
 }
 
 // xinfoHead writes seven map entries. There is no radix tree, but clients require its statistics.
 func xinfoHead(c *Call, s *object.Stream) {
 	steps := (s.Len() + trimStep - 1) / trimStep
-	c.named("length").Count(s.Len())
-	c.named("radix-tree-keys").Count(steps)
-	c.named("radix-tree-nodes").Count(steps + 1)
-	c.named("last-generated-id").replyID(s.Head().Last)
-	c.named("max-deleted-entry-id").replyID(s.Head().MaxDeleted)
-	c.named("entries-added").Int(s.Head().Added)
-	c.named("recorded-first-entry-id").replyID(s.First())
+	c.writeFieldName("length").Count(s.Len())
+	c.writeFieldName("radix-tree-keys").Count(steps)
+	c.writeFieldName("radix-tree-nodes").Count(steps + 1)
+	c.writeFieldName("last-generated-id").replyID(s.Head().Last)
+	c.writeFieldName("max-deleted-entry-id").replyID(s.Head().MaxDeleted)
+	c.writeFieldName("entries-added").Int(s.Head().Added)
+	c.writeFieldName("recorded-first-entry-id").replyID(s.First())
 }
 
 func xinfoStream(c *Call, s *object.Stream) {
 	c.Map(10)
 	xinfoHead(c, s)
-	c.named("groups").Count(s.GroupCount())
+	c.writeFieldName("groups").Count(s.GroupCount())
 	if s.Len() == 0 {
-		c.named("first-entry").Null()
-		c.named("last-entry").Null()
+		c.writeFieldName("first-entry").Null()
+		c.writeFieldName("last-entry").Null()
 		return
 	}
-	c.named("first-entry").replyEntry(s.At(0))
-	c.named("last-entry").replyEntry(s.At(s.Len() - 1))
+	c.writeFieldName("first-entry").replyEntry(s.At(0))
+	c.writeFieldName("last-entry").replyEntry(s.At(s.Len() - 1))
 }
 
 // xinfoFull shows count entries of each list, or all entries if count is 0.
@@ -123,18 +123,18 @@ func xinfoFull(c *Call, s *object.Stream, count int64) {
 	}
 	c.Map(9)
 	xinfoHead(c, s)
-	c.named("entries").replyEntries(s, 0, s.Len(), count, false)
-	c.named("groups").Array(s.GroupCount())
+	c.writeFieldName("entries").replyEntries(s, 0, s.Len(), count, false)
+	c.writeFieldName("groups").Array(s.GroupCount())
 	for g := range s.Groups {
 		c.Map(7)
-		c.named("name").String(g.Name)
+		c.writeFieldName("name").String(g.Name)
 		xinfoProgress(c, g)
 		xinfoPending(c, &g.PendingList, count, true)
-		c.named("consumers").Array(g.ConsumerCount())
+		c.writeFieldName("consumers").Array(g.ConsumerCount())
 		for consumer := range g.Consumers {
 			c.Map(4)
-			c.named("name").String(consumer.Name)
-			c.named("seen-time").Int(consumer.Seen)
+			c.writeFieldName("name").String(consumer.Name)
+			c.writeFieldName("seen-time").Int(consumer.Seen)
 			xinfoPending(c, &consumer.PendingList, count, false)
 		}
 	}
@@ -143,8 +143,8 @@ func xinfoFull(c *Call, s *object.Stream, count int64) {
 // xinfoPending writes two map entries.
 func xinfoPending(c *Call, list *object.PendingList, count int64, whose bool) {
 	n := atMost(list.Len(), count)
-	c.named("pel-count").Count(list.Len())
-	c.named("pending").Array(n)
+	c.writeFieldName("pel-count").Count(list.Len())
+	c.writeFieldName("pending").Array(n)
 	for i := range n {
 		p := list.At(i)
 		if whose {

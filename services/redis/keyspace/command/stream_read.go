@@ -8,7 +8,7 @@ import (
 
 func init() {
 	keys := KeySpec{More: streamReadKeys}
-	register("stream", []Spec{
+	registerCommands("stream", []Spec{
 		{Name: "xread", Arity: -4, Does: Reads | Blocks, Keys: keys, Run: xread, Ready: xreadReady,
 			Summary: "Returns the stream entries after the given IDs, and optionally blocks."},
 		{Name: "xreadgroup", Arity: -7, Does: Reads | Alters | Blocks, Keys: keys, Run: xread, Ready: xreadReady,
@@ -98,9 +98,9 @@ type streamSource struct {
 	after object.StreamID
 }
 
-// source resolves key i and its ID.
-func (r *streamRead) source(c *Call, i int) (s streamSource, ok bool) {
-	if s.stream, ok = items[*object.Stream](c, r.keys[i]); !ok {
+// resolveSource resolves key i and its ID.
+func (r *streamRead) resolveSource(c *Call, i int) (s streamSource, ok bool) {
+	if s.stream, ok = lookupItems[*object.Stream](c, r.keys[i]); !ok {
 		return s, false
 	}
 	if r.grouped && s.stream != nil {
@@ -127,10 +127,10 @@ func (r *streamRead) source(c *Call, i int) (s streamSource, ok bool) {
 	return s, ok
 }
 
-func (s streamSource) history() bool { return s.group != nil && s.after != object.MaxStreamID }
+func (s streamSource) readsHistory() bool { return s.group != nil && s.after != object.MaxStreamID }
 
-// unread returns the number of entries at the end of the stream that are new to the reader.
-func (s streamSource) unread() int {
+// countUnread returns the number of entries at the end of the stream that are new to the reader.
+func (s streamSource) countUnread() int {
 	switch {
 	case s.stream == nil:
 		return 0
@@ -148,7 +148,7 @@ func xread(c *Call) {
 	}
 	sources := make([]streamSource, 0, 4)
 	for i := range r.keys {
-		s, ok := r.source(c, i)
+		s, ok := r.resolveSource(c, i)
 		if !ok {
 			return
 		}
@@ -161,8 +161,8 @@ func xread(c *Call) {
 	}
 	at, served := len(c.Buf), 0
 	for i, s := range sources {
-		if !c.Full() && (s.history() || s.unread() > 0) && (served == 0 || c.InTime()) {
-			r.serve(c, r.keys[i], s)
+		if !c.Full() && (s.readsHistory() || s.countUnread() > 0) && (served == 0 || c.InTime()) {
+			r.writeStream(c, r.keys[i], s)
 			served++
 		}
 	}
@@ -170,13 +170,13 @@ func xread(c *Call) {
 		if c.ArrayAt(at, served); c.V3 {
 			c.Buf[at] = '%' // a map counts pairs
 		}
-	} else if !r.blocks || !c.Block(milliseconds(r.timeout), r.retry(c.Args, sources)) {
+	} else if !r.blocks || !c.Block(timeoutFromMillis(r.timeout), r.argsForRetry(c.Args, sources)) {
 		c.NullArray()
 	}
 }
 
-// retry returns the command with each $ replaced by the stream's current last ID.
-func (r *streamRead) retry(args [][]byte, sources []streamSource) [][]byte {
+// argsForRetry returns the command with each $ replaced by the stream's current last ID.
+func (r *streamRead) argsForRetry(args [][]byte, sources []streamSource) [][]byte {
 	args = slices.Clone(args)
 	for i, ids := 0, args[len(args)-len(sources):]; i < len(ids); i++ {
 		if Is(ids[i], "$") {
@@ -186,19 +186,19 @@ func (r *streamRead) retry(args [][]byte, sources []streamSource) [][]byte {
 	return args
 }
 
-// serve writes a key and its entries.
-func (r *streamRead) serve(c *Call, key []byte, s streamSource) {
+// writeStream writes a key and its entries.
+func (r *streamRead) writeStream(c *Call, key []byte, s streamSource) {
 	if !c.V3 {
 		c.Array(2)
 	}
 	c.Bulk(key)
-	from := s.stream.Len() - s.unread()
+	from := s.stream.Len() - s.countUnread()
 	if s.group == nil {
 		c.replyEntries(s.stream, from, s.stream.Len(), r.count, false)
 		return
 	}
 	consumer := c.seeConsumer(key, s.group, r.consumer)
-	if s.history() {
+	if s.readsHistory() {
 		r.redeliver(c, s, consumer)
 	} else {
 		r.deliver(c, s, consumer, from)
@@ -268,7 +268,7 @@ func xreadReady(c *Call, key []byte) (ready int) {
 	}
 	if !r.grouped {
 		var named bool
-		if s.after, named = r.after[string(key)]; named && s.unread() > 0 {
+		if s.after, named = r.after[string(key)]; named && s.countUnread() > 0 {
 			return allReaders
 		}
 		return 0
@@ -279,7 +279,7 @@ func xreadReady(c *Call, key []byte) (ready int) {
 	if s.group == nil {
 		return allReaders // every reader gets an error
 	}
-	if ready = s.unread(); ready == 0 {
+	if ready = s.countUnread(); ready == 0 {
 		return 0
 	}
 	// Readers of other groups may wait for the same key, and each group gets every entry.

@@ -8,8 +8,8 @@ import (
 
 func init() {
 	pairs := KeySpec{First: 1, Last: -1, Step: 2}
-	register("string", []Spec{
-		{Name: "get", Arity: 2, Does: Reads, Keys: oneKey, Run: func(c *Call) { c.writeString(c.read(c.Args[1])) }, Summary: "Returns a string."},
+	registerCommands("string", []Spec{
+		{Name: "get", Arity: 2, Does: Reads, Keys: oneKey, Run: func(c *Call) { c.writeString(c.getForRead(c.Args[1])) }, Summary: "Returns a string."},
 		{Name: "set", Arity: -3, Does: Grows, Keys: oneKey, Run: setString, Summary: "Sets a key to a string, replacing any value."},
 		{Name: "setex", Arity: 4, Does: Grows, Keys: oneKey, Run: setExpiring(inSeconds), Summary: "Sets a string with a time to live in seconds."},
 		{Name: "psetex", Arity: 4, Does: Grows, Keys: oneKey, Run: setExpiring(inMilliseconds), Summary: "Sets a string with a time to live in milliseconds."},
@@ -36,8 +36,8 @@ func init() {
 
 const errLongString = "ERR string exceeds maximum allowed size (proto-max-bulk-len)"
 
-// read is DB.Get for commands that read the value. It publishes a keymiss event for a missing key.
-func (c *Call) read(key []byte) *object.Object {
+// getForRead is DB.Get for commands that read the value. It publishes a keymiss event for a missing key.
+func (c *Call) getForRead(key []byte) *object.Object {
 	o := c.DB.Get(key)
 	if o == nil {
 		c.DB.Notify(keyspace.MissEvents, "keymiss", key)
@@ -74,9 +74,9 @@ func (c *Call) putString(key, value []byte, expires int64) {
 	c.DB.Notify(keyspace.StringEvents, "set", key)
 }
 
-// rewrite replaces the bytes of the key's string o, creating the key if o is nil. The expiry time
+// replaceString replaces the bytes of the key's string o, creating the key if o is nil. The expiry time
 // is kept.
-func (c *Call) rewrite(key []byte, o *object.Object, value []byte) {
+func (c *Call) replaceString(key []byte, o *object.Object, value []byte) {
 	if o == nil {
 		o = c.DB.Put(key, object.Object{})
 	}
@@ -84,9 +84,9 @@ func (c *Call) rewrite(key []byte, o *object.Object, value []byte) {
 	c.DB.Changed(key)
 }
 
-// lengthen pads the key's string o with zeros to the given length, creating the key if o is nil.
+// padString pads the key's string o with zeros to the given length, creating the key if o is nil.
 // The caller must call DB.Changed afterwards.
-func (c *Call) lengthen(key []byte, o *object.Object, length int) *object.Object {
+func (c *Call) padString(key []byte, o *object.Object, length int) *object.Object {
 	if o == nil {
 		o = c.DB.Put(key, object.Object{})
 	}
@@ -142,9 +142,9 @@ func setString(c *Call) {
 	opt, ok := c.stringOptions(3, true)
 	var expires int64
 	if ok && opt.time != 0 {
-		expires, ok = c.expiry(opt.time, opt.clock, 1)
+		expires, ok = c.parseExpiry(opt.time, opt.clock, 1)
 	}
-	if !ok || opt.get && !(c.requirePrivileges(catalog.SelectPrivilege) && c.writeString(c.read(key))) {
+	if !ok || opt.get && !(c.requirePrivileges(catalog.SelectPrivilege) && c.writeString(c.getForRead(key))) {
 		return
 	}
 	if opt.nx || opt.xx || opt.otherwise {
@@ -169,7 +169,7 @@ func setString(c *Call) {
 
 func setExpiring(k clock) func(*Call) {
 	return func(c *Call) {
-		if expires, ok := c.expiry(2, k, 1); ok {
+		if expires, ok := c.parseExpiry(2, k, 1); ok {
 			c.putString(c.Args[1], c.Args[3], expires)
 			c.DB.Notify(keyspace.GenericEvents, "expire", c.Args[1])
 			c.OK()
@@ -178,13 +178,13 @@ func setExpiring(k clock) func(*Call) {
 }
 
 func getset(c *Call) {
-	if c.writeString(c.read(c.Args[1])) {
+	if c.writeString(c.getForRead(c.Args[1])) {
 		c.putString(c.Args[1], c.Args[2], 0)
 	}
 }
 
 func getdel(c *Call) {
-	if c.writeString(c.read(c.Args[1])) {
+	if c.writeString(c.getForRead(c.Args[1])) {
 		c.deleteKey(c.Args[1])
 	}
 }
@@ -195,16 +195,16 @@ func getex(c *Call) {
 	if !ok {
 		return
 	}
-	o := c.read(key)
+	o := c.getForRead(key)
 	if o == nil || o.Items != nil {
 		c.writeString(o)
 		return
 	}
 	if opt.time == 0 {
 		if c.Bulk(o.Bytes); opt.otherwise {
-			c.persist(key, o)
+			c.removeExpiry(key, o)
 		}
-	} else if expires, ok := c.expiry(opt.time, opt.clock, 1); ok {
+	} else if expires, ok := c.parseExpiry(opt.time, opt.clock, 1); ok {
 		c.Bulk(o.Bytes)
 		c.expireAt(key, o, expires)
 	}
@@ -213,7 +213,7 @@ func getex(c *Call) {
 func mget(c *Call) {
 	c.Array(len(c.Args) - 1)
 	for _, key := range c.Args[1:] {
-		if o := c.read(key); o != nil && o.Items == nil {
+		if o := c.getForRead(key); o != nil && o.Items == nil {
 			c.Bulk(o.Bytes)
 		} else {
 			c.Null()
@@ -221,8 +221,8 @@ func mget(c *Call) {
 	}
 }
 
-// paired checks that the arguments starting at from come in pairs.
-func (c *Call) paired(from int) (ok bool) {
+// checkPairs checks that the arguments starting at from come in pairs.
+func (c *Call) checkPairs(from int) (ok bool) {
 	if ok = len(c.Args[from:])%2 == 0; !ok {
 		c.Error(WrongArity(c.spec.Name))
 	}
@@ -236,14 +236,14 @@ func (c *Call) putStrings() {
 }
 
 func mset(c *Call) {
-	if c.paired(1) {
+	if c.checkPairs(1) {
 		c.putStrings()
 		c.OK()
 	}
 }
 
 func msetnx(c *Call) {
-	if !c.paired(1) {
+	if !c.checkPairs(1) {
 		return
 	}
 	for i := 1; i < len(c.Args); i += 2 {
@@ -259,12 +259,12 @@ func msetnx(c *Call) {
 func appendString(c *Call) {
 	o := c.DB.Get(c.Args[1])
 	if b, ok := c.stringOf(o); ok {
-		c.overwrite(o, int64(len(b)), c.Args[2], "append")
+		c.overwriteRange(o, int64(len(b)), c.Args[2], "append")
 	}
 }
 
 func setrange(c *Call) {
-	offset, ok := c.integer(2)
+	offset, ok := c.parseIntArg(2)
 	if !ok {
 		return
 	}
@@ -276,19 +276,19 @@ func setrange(c *Call) {
 	if b, ok := c.stringOf(o); ok && len(c.Args[3]) == 0 {
 		c.Count(len(b))
 	} else if ok {
-		c.overwrite(o, offset, c.Args[3], "setrange")
+		c.overwriteRange(o, offset, c.Args[3], "setrange")
 	}
 }
 
-// overwrite writes b at an offset of the first key's string o, creating the key if o is nil, and
+// overwriteRange writes b at an offset of the first key's string o, creating the key if o is nil, and
 // replies with the new length.
-func (c *Call) overwrite(o *object.Object, offset int64, b []byte, event string) {
+func (c *Call) overwriteRange(o *object.Object, offset int64, b []byte, event string) {
 	if offset > int64(keyspace.MaxValue-len(b)) {
 		c.Error(errLongString)
 		return
 	}
 	key := c.Args[1]
-	o = c.lengthen(key, o, int(offset)+len(b))
+	o = c.padString(key, o, int(offset)+len(b))
 	copy(o.Bytes[offset:], b)
 	c.Count(len(o.Bytes))
 	c.DB.Changed(key)
@@ -296,15 +296,15 @@ func (c *Call) overwrite(o *object.Object, offset int64, b []byte, event string)
 }
 
 func strlen(c *Call) {
-	if b, ok := c.stringOf(c.read(c.Args[1])); ok {
+	if b, ok := c.stringOf(c.getForRead(c.Args[1])); ok {
 		c.Count(len(b))
 	}
 }
 
 // twoIntegers parses arguments i and i+1 as integers.
 func (c *Call) twoIntegers(i int) (a, b int64, ok bool) {
-	if a, ok = c.integer(i); ok {
-		b, ok = c.integer(i + 1)
+	if a, ok = c.parseIntArg(i); ok {
+		b, ok = c.parseIntArg(i + 1)
 	}
 	return a, b, ok
 }
@@ -327,7 +327,7 @@ func getrange(c *Call) {
 	if !ok {
 		return
 	}
-	if b, ok := c.stringOf(c.read(c.Args[1])); ok {
+	if b, ok := c.stringOf(c.getForRead(c.Args[1])); ok {
 		from, to := stringSpan(first, last, int64(len(b)))
 		if last < first && first < 0 {
 			to = from

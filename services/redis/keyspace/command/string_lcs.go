@@ -27,7 +27,7 @@ func (c *Call) lcsOptions() (o lcsOptions, ok bool) {
 			o.withLengths = true
 		case Is(word, "minmatchlen") && i+1 < len(c.Args):
 			i++
-			if o.shortest, ok = c.integer(i); !ok {
+			if o.shortest, ok = c.parseIntArg(i); !ok {
 				return o, false
 			}
 		default:
@@ -45,7 +45,7 @@ func lcs(c *Call) {
 	var texts [2][]byte
 	other := false
 	for i := range texts {
-		if o := c.read(c.Args[1+i]); o != nil {
+		if o := c.getForRead(c.Args[1+i]); o != nil {
 			texts[i], other = o.Bytes, other || o.Items != nil
 		}
 	}

@@ -10,13 +10,13 @@ import (
 )
 
 func incrby(c *Call) {
-	if by, ok := c.integer(2); ok {
+	if by, ok := c.parseIntArg(2); ok {
 		c.increment(by)
 	}
 }
 
 func decrby(c *Call) {
-	if by, ok := c.integer(2); ok && by == math.MinInt64 {
+	if by, ok := c.parseIntArg(2); ok && by == math.MinInt64 {
 		c.Error("ERR decrement would overflow")
 	} else if ok {
 		c.increment(-by)
@@ -35,15 +35,15 @@ func (c *Call) increment(by int64) {
 		c.Error(errNotInteger)
 		return
 	}
-	if n, ok = c.sum(n, by); ok {
+	if n, ok = c.addChecked(n, by); ok {
 		var digits [20]byte
-		c.rewrite(key, o, strconv.AppendInt(digits[:0], n, 10))
+		c.replaceString(key, o, strconv.AppendInt(digits[:0], n, 10))
 		c.DB.Notify(keyspace.StringEvents, "incrby", key)
 		c.Int(n)
 	}
 }
 
-func (c *Call) sum(a, b int64) (sum int64, ok bool) {
+func (c *Call) addChecked(a, b int64) (sum int64, ok bool) {
 	if ok = a+b < a == (b < 0); !ok {
 		c.Error("ERR increment or decrement would overflow")
 	}
@@ -63,7 +63,7 @@ func incrbyfloat(c *Call) {
 	if n, by := parseLongDouble(b), parseLongDouble(c.Args[2]); n == nil || by == nil {
 		c.Error(errNotFloat)
 	} else if text, ok := c.longSum(n, by); ok {
-		c.rewrite(key, o, text)
+		c.replaceString(key, o, text)
 		c.DB.Notify(keyspace.StringEvents, "incrbyfloat", key)
 		c.Bulk(text)
 	}

@@ -33,11 +33,11 @@ func (c *Call) RunGroup(t keyspace.Segment) (n int, err error) {
 	c.V3, c.atOnce, c.stopped = t.Flags&keyspace.V3 != 0, false, nil
 	c.Limit, c.Left = before+cmp.Or(c.ReplyLimit, keyspace.MaxReply), 0
 	if c.pace = (pace{}); t.Flags&keyspace.Atomic != 0 {
-		n, err = len(t.Commands), c.atomic(t.Commands)
-	} else if rest, e := c.next(t.Commands); e != nil {
+		n, err = len(t.Commands), c.runAtomically(t.Commands)
+	} else if rest, e := c.decodeNextCommand(t.Commands); e != nil {
 		err = e
-	} else if n = len(t.Commands) - len(rest); c.expect() {
-		c.run()
+	} else if n = len(t.Commands) - len(rest); c.announceKeys() {
+		c.runCommand()
 	}
 	switch {
 	case err != nil:
@@ -69,24 +69,24 @@ func (c *Call) Release() {
 	c.Buf, c.DB, c.Args = nil, nil, nil
 }
 
-// next decodes the first command and makes it the current one.
-func (c *Call) next(commands []byte) (rest []byte, err error) {
+// decodeNextCommand decodes the first command and makes it the current one.
+func (c *Call) decodeNextCommand(commands []byte) (rest []byte, err error) {
 	if c.args, rest, err = keyspace.NextCommand(commands, c.args[:0]); err != nil {
 		return nil, err
 	}
-	c.set(c.args)
+	c.setCommand(c.args)
 	return rest, nil
 }
 
-func (c *Call) set(args [][]byte) {
+func (c *Call) setCommand(args [][]byte) {
 	c.Args, c.spec, c.keys = args, Lookup(args[0]), c.keys[:0]
 	if c.spec != nil && c.spec.Fits(len(args)) {
 		c.keys = c.spec.AppendKeys(c.keys, args)
 	}
 }
 
-// expect announces the command's keys to the DB, and reports whether they are available.
-func (c *Call) expect() bool {
+// announceKeys announces the command's keys to the DB, and reports whether they are available.
+func (c *Call) announceKeys() bool {
 	for _, key := range c.keys {
 		if len(key) <= keyspace.MaxKey {
 			c.DB.Expect(key)
@@ -95,11 +95,11 @@ func (c *Call) expect() bool {
 	return c.DB.Err() == nil
 }
 
-// atomic executes the commands between MULTI and EXEC.
-func (c *Call) atomic(commands []byte) (err error) {
+// runAtomically executes the commands between MULTI and EXEC.
+func (c *Call) runAtomically(commands []byte) (err error) {
 	count, changed := 0, false
 	for rest := commands; len(rest) > 0; {
-		if rest, err = c.next(rest); err != nil || !c.expect() {
+		if rest, err = c.decodeNextCommand(rest); err != nil || !c.announceKeys() {
 			return err
 		}
 		if count > 0 || string(c.Args[0]) != keyspace.Unchanged || len(c.Args) != 3 {
@@ -114,14 +114,14 @@ func (c *Call) atomic(commands []byte) (err error) {
 		return nil
 	}
 	c.atOnce = true
-	for c.Array(count); len(commands) > 0 && !c.Stopped() && c.InTime(); c.run() {
-		commands, _ = c.next(commands)
+	for c.Array(count); len(commands) > 0 && !c.Stopped() && c.InTime(); c.runCommand() {
+		commands, _ = c.decodeNextCommand(commands)
 	}
 	return nil
 }
 
-// run validates the current command and executes it.
-func (c *Call) run() {
+// runCommand validates the current command and executes it.
+func (c *Call) runCommand() {
 	s := c.spec
 	switch {
 	case s == nil:
@@ -154,11 +154,11 @@ func (c *Call) run() {
 // Nested executes a command called by a script, and appends its reply to c.Buf.
 func (c *Call) Nested(args [][]byte) {
 	outer, spec, atOnce := c.Args, c.spec, c.atOnce
-	c.set(args)
+	c.setCommand(args)
 	if c.atOnce = true; c.spec != nil && c.spec.Does&Internal != 0 {
 		c.spec = nil
 	}
-	c.run()
+	c.runCommand()
 	c.Args, c.spec, c.atOnce = outer, spec, atOnce
 }
 

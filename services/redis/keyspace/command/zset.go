@@ -11,7 +11,7 @@ import (
 )
 
 func init() {
-	register("sorted-set", []Spec{
+	registerCommands("sorted-set", []Spec{
 		{Name: "zadd", Arity: -4, Does: Grows | Signals, Keys: oneKey, Run: zadd, Summary: "Adds members to a sorted set, or sets their scores."},
 		{Name: "zincrby", Arity: 4, Does: Reads | Grows | Signals, Keys: oneKey, Run: zadd, Summary: "Adds to the score of a member."},
 		{Name: "zrem", Arity: -3, Does: Removes, Keys: oneKey, Run: zrem, Summary: "Removes members from a sorted set."},
@@ -25,16 +25,16 @@ func init() {
 	})
 	const pops = Reads | Removes
 	beforeLast := KeySpec{First: 1, Last: -2, Step: 1}
-	register("sorted-set", []Spec{
+	registerCommands("sorted-set", []Spec{
 		{Name: "zpopmin", Arity: -2, Does: pops, Keys: oneKey, Run: zsetLow.pop, Summary: "Removes the members with the lowest scores, and returns them."},
 		{Name: "zpopmax", Arity: -2, Does: pops, Keys: oneKey, Run: zsetHigh.pop, Summary: "Removes the members with the highest scores, and returns them."},
-		{Name: "zmpop", Arity: -4, Does: pops, Keys: KeySpec{More: counted(1)}, Run: func(c *Call) { zmpop(c, 1) },
+		{Name: "zmpop", Arity: -4, Does: pops, Keys: KeySpec{More: keysAfterCount(1)}, Run: func(c *Call) { zmpop(c, 1) },
 			Summary: "Pops members of the first sorted set that has any."},
-		{Name: "bzpopmin", Arity: -3, Does: pops | Blocks, Keys: beforeLast, Run: zsetLow.await, Ready: zsetReady,
+		{Name: "bzpopmin", Arity: -3, Does: pops | Blocks, Keys: beforeLast, Run: zsetLow.blockingPop, Ready: zsetReady,
 			Summary: "Pops the member with the lowest score, and may wait for one."},
-		{Name: "bzpopmax", Arity: -3, Does: pops | Blocks, Keys: beforeLast, Run: zsetHigh.await, Ready: zsetReady,
+		{Name: "bzpopmax", Arity: -3, Does: pops | Blocks, Keys: beforeLast, Run: zsetHigh.blockingPop, Ready: zsetReady,
 			Summary: "Pops the member with the highest score, and may wait for one."},
-		{Name: "bzmpop", Arity: -5, Does: pops | Blocks, Keys: KeySpec{More: counted(2)}, Run: func(c *Call) { zmpop(c, 2) }, Ready: zsetReady,
+		{Name: "bzmpop", Arity: -5, Does: pops | Blocks, Keys: KeySpec{More: keysAfterCount(2)}, Run: func(c *Call) { zmpop(c, 2) }, Ready: zsetReady,
 			Summary: "Does what ZMPOP does, and may wait for a member."},
 	})
 }
@@ -44,7 +44,7 @@ var noZSet = new(object.ZSet)
 
 // zsetOf returns the sorted set stored at a key, or noZSet if the key does not exist.
 func (c *Call) zsetOf(key []byte) (*object.ZSet, bool) {
-	z, ok := items[*object.ZSet](c, key)
+	z, ok := lookupItems[*object.ZSet](c, key)
 	return cmp.Or(z, noZSet), ok
 }
 
@@ -78,25 +78,25 @@ func zadd(c *Call) {
 	case !o.incr || c.requireEffects(Reads, c.Args[1]):
 		scores := make([]float64, 0, 16)
 		for i := first; i < len(c.Args); i += 2 {
-			score, ok := c.float(i)
+			score, ok := c.parseFloatArg(i)
 			if !ok {
 				return
 			}
 			scores = append(scores, score)
 		}
-		o.add(c, scores, first+1, 2)
+		o.addMembers(c, scores, first+1, 2)
 	}
 }
 
-// add sets the scores of the members, which are every step-th argument starting at first.
-func (o zaddOptions) add(c *Call, scores []float64, first, step int) {
+// addMembers sets the scores of the members, which are every step-th argument starting at first.
+func (o zaddOptions) addMembers(c *Call, scores []float64, first, step int) {
 	key := c.Args[1]
 	z, ok := c.zsetOf(key)
 	if !ok {
 		return
 	}
 	if z == noZSet && !o.xx {
-		z = create[*object.ZSet](c, key, object.KindZSet)
+		z = createItems[*object.ZSet](c, key, object.KindZSet)
 	}
 	before, changes, event := z.Len(), 0, "zadd"
 	for i, score := range scores {
@@ -120,7 +120,7 @@ func (o zaddOptions) add(c *Call, scores []float64, first, step int) {
 		}
 	}
 	if changes > 0 {
-		c.changed(key, z, keyspace.ZSetEvents, event)
+		c.recordChange(key, z, keyspace.ZSetEvents, event)
 	}
 	switch {
 	case o.incr:
@@ -160,7 +160,7 @@ func zrem(c *Call) {
 		}
 	}
 	if c.Count(before - z.Len()); z.Len() < before {
-		c.changed(c.Args[1], z, keyspace.ZSetEvents, "zrem")
+		c.recordChange(c.Args[1], z, keyspace.ZSetEvents, "zrem")
 	}
 }
 
@@ -208,7 +208,7 @@ func zrandmember(c *Call) {
 	switch z, ok := c.zsetOf(c.Args[1]); {
 	case !ok:
 	case len(c.Args) > 2:
-		c.sample(z.Len(), count, withScores, func(i int) {
+		c.writeRandomSample(z.Len(), count, withScores, func(i int) {
 			s := z.At(i)
 			if c.String(s.Member); withScores {
 				c.Double(s.Score)
@@ -228,7 +228,7 @@ func zscan(c *Call) {
 	}
 	at, n := len(c.Buf), 0
 	cursor := z.Scan(scan.Cursor, scan.Count, func(s object.Scored) {
-		if matches(c, &scan, s.Member) {
+		if matchesScan(c, &scan, s.Member) {
 			var buf [32]byte
 			c.String(s.Member)
 			c.Bulk(resp.AppendDouble(buf[:0], s.Score))
@@ -262,7 +262,7 @@ func (end zsetEnd) popMembers(c *Call, key []byte, z *object.ZSet, n int, nested
 		c.Double(s.Score)
 	}
 	if n > 0 {
-		c.changed(key, z, keyspace.ZSetEvents, string(end))
+		c.recordChange(key, z, keyspace.ZSetEvents, string(end))
 	}
 }
 
@@ -300,8 +300,8 @@ func (c *Call) firstZSet(keys [][]byte) (key []byte, z *object.ZSet, ok bool) {
 	return key, z, ok
 }
 
-func (end zsetEnd) await(c *Call) {
-	timeout, ok := c.seconds(len(c.Args) - 1)
+func (end zsetEnd) blockingPop(c *Call) {
+	timeout, ok := c.parseTimeoutArg(len(c.Args) - 1)
 	if !ok {
 		return
 	}
@@ -344,9 +344,9 @@ func zmpopOptions(c *Call, at int) (keys [][]byte, end zsetEnd, count int64, ok 
 // zmpop implements ZMPOP, and BZMPOP if a timeout precedes argument at.
 func zmpop(c *Call, at int) {
 	keys, end, count, ok := zmpopOptions(c, at)
-	timeout := milliseconds(0)
+	timeout := timeoutFromMillis(0)
 	if ok && at > 1 {
-		timeout, ok = c.seconds(1)
+		timeout, ok = c.parseTimeoutArg(1)
 	}
 	if !ok {
 		return

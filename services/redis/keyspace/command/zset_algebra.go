@@ -10,8 +10,8 @@ import (
 )
 
 func init() {
-	read, stored := KeySpec{More: counted(1)}, KeySpec{First: 1, Last: 1, Step: 1, More: counted(2)}
-	register("sorted-set", []Spec{
+	read, stored := KeySpec{More: keysAfterCount(1)}, KeySpec{First: 1, Last: 1, Step: 1, More: keysAfterCount(2)}
+	registerCommands("sorted-set", []Spec{
 		{Name: "zunion", Arity: -3, Does: Reads, Keys: read, Run: zsetUnion.reply, Summary: "Returns the members that are in any of the given sorted sets."},
 		{Name: "zinter", Arity: -3, Does: Reads, Keys: read, Run: zsetInter.reply, Summary: "Returns the members that are in all of the given sorted sets."},
 		{Name: "zdiff", Arity: -3, Does: Reads, Keys: read, Run: zsetDiff.reply, Summary: "Returns the members of a sorted set that others lack."},
@@ -76,10 +76,10 @@ type zsetAlgebra struct {
 	steps      int
 }
 
-// arguments parses the arguments starting with numkeys, which is argument at.
-func (op zsetOperation) arguments(c *Call, at int) (a zsetAlgebra, ok bool) {
+// parseArguments parses the arguments starting with numkeys, which is argument at.
+func (op zsetOperation) parseArguments(c *Call, at int) (a zsetAlgebra, ok bool) {
 	a.call = c
-	n, ok := c.integer(at)
+	n, ok := c.parseIntArg(at)
 	switch {
 	case !ok:
 		return a, false
@@ -99,14 +99,14 @@ func (op zsetOperation) arguments(c *Call, at int) (a zsetAlgebra, ok bool) {
 		}
 		a.operands = append(a.operands, operand)
 	}
-	if ok = a.options(c, op, at+1+int(n), at > 1); ok && op != zsetDiff {
+	if ok = a.parseOptions(c, op, at+1+int(n), at > 1); ok && op != zsetDiff {
 		// Start with the smallest set as Redis does, so that sums are rounded identically.
 		slices.SortStableFunc(a.operands, func(x, y zsetOperand) int { return x.len() - y.len() })
 	}
 	return a, ok
 }
 
-func (a *zsetAlgebra) options(c *Call, op zsetOperation, i int, stored bool) (ok bool) {
+func (a *zsetAlgebra) parseOptions(c *Call, op zsetOperation, i int, stored bool) (ok bool) {
 	weighs := op == zsetUnion || op == zsetInter
 	for ; i < len(c.Args); i++ {
 		switch word, left := c.Args[i], len(c.Args)-i-1; {
@@ -158,14 +158,14 @@ func (a *zsetAlgebra) aggregate(sofar, score float64) float64 {
 	return sofar
 }
 
-// step counts the work for one member and reports whether the command may continue.
-func (a *zsetAlgebra) step(member []byte) bool {
+// spendOnMember counts the work for one member and reports whether the command may continue.
+func (a *zsetAlgebra) spendOnMember(member []byte) bool {
 	a.steps++
 	return a.steps <= maxZSetSteps && a.call.spendOnElement(len(member))
 }
 
-// finished reports whether the operation completed within its limits.
-func (a *zsetAlgebra) finished(c *Call) bool {
+// finishedWithinLimits reports whether the operation completed within its limits.
+func (a *zsetAlgebra) finishedWithinLimits(c *Call) bool {
 	if a.steps > maxZSetSteps {
 		c.Error(fmt.Sprintf("ERR the command would look at more than %d members: use fewer keys", maxZSetSteps))
 	}
@@ -176,7 +176,7 @@ func (a *zsetAlgebra) union(yield func([]byte, float64) bool) {
 	var scores object.Dict[float64]
 	for _, o := range a.operands {
 		for member, score := range o.each {
-			if !a.step(member) {
+			if !a.spendOnMember(member) {
 				return
 			}
 			score = orZero(float64(score * o.weight))
@@ -200,7 +200,7 @@ members:
 		for _, o := range a.operands[1:] {
 			other, found := o.score(member)
 			switch {
-			case !a.step(member):
+			case !a.spendOnMember(member):
 				return
 			case found != shared:
 				continue members
@@ -214,9 +214,9 @@ members:
 	}
 }
 
-// result returns the result as a new sorted set, or nil after an error.
-func (op zsetOperation) result(c *Call, at int) (z *object.ZSet, withScores bool) {
-	a, ok := op.arguments(c, at)
+// computeResult returns the result as a new sorted set, or nil after an error.
+func (op zsetOperation) computeResult(c *Call, at int) (z *object.ZSet, withScores bool) {
+	a, ok := op.parseArguments(c, at)
 	if !ok {
 		return nil, false
 	}
@@ -230,20 +230,20 @@ func (op zsetOperation) result(c *Call, at int) (z *object.ZSet, withScores bool
 	} else {
 		a.filterMembers(op == zsetInter, add)
 	}
-	if !a.finished(c) {
+	if !a.finishedWithinLimits(c) {
 		return nil, false
 	}
 	return z, a.withScores
 }
 
 func (op zsetOperation) reply(c *Call) {
-	if z, withScores := op.result(c, 1); z != nil {
+	if z, withScores := op.computeResult(c, 1); z != nil {
 		c.replyRange(z, 0, z.Len(), false, withScores)
 	}
 }
 
 func (op zsetOperation) store(c *Call) {
-	z, _ := op.result(c, 2)
+	z, _ := op.computeResult(c, 2)
 	if z == nil {
 		return
 	}
@@ -258,7 +258,7 @@ func (op zsetOperation) store(c *Call) {
 }
 
 func zintercard(c *Call) {
-	a, ok := zsetInterCount.arguments(c, 1)
+	a, ok := zsetInterCount.parseArguments(c, 1)
 	if !ok {
 		return
 	}
@@ -267,7 +267,7 @@ func zintercard(c *Call) {
 		n++
 		return n != a.limit
 	})
-	if a.finished(c) {
+	if a.finishedWithinLimits(c) {
 		c.Int(n)
 	}
 }

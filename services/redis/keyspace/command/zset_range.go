@@ -13,7 +13,7 @@ func init() {
 	reads := func(name string, q zrange, summary string) Spec {
 		return Spec{Name: name, Arity: -4, Does: Reads, Keys: oneKey, Run: q.reply, Summary: summary}
 	}
-	register("sorted-set", []Spec{
+	registerCommands("sorted-set", []Spec{
 		reads("zrange", zrange{open: true}, "Returns the members between two ranks, scores or strings."),
 		reads("zrevrange", zrange{reverse: true}, "Returns the members between two ranks, from the highest."),
 		reads("zrangebyscore", zrange{by: byScore}, "Returns the members between two scores."),
@@ -21,11 +21,11 @@ func init() {
 		reads("zrangebylex", zrange{by: byLex}, "Returns the members between two strings."),
 		reads("zrevrangebylex", zrange{by: byLex, reverse: true}, "Returns the members between two strings, from the highest."),
 		{Name: "zrangestore", Arity: -5, Does: stores | Signals, Keys: twoKeys, Run: zrangestore, Summary: "Stores what ZRANGE returns."},
-		{Name: "zcount", Arity: 4, Does: Reads, Keys: oneKey, Run: byScore.count, Summary: "Counts the members between two scores."},
-		{Name: "zlexcount", Arity: 4, Does: Reads, Keys: oneKey, Run: byLex.count, Summary: "Counts the members between two strings."},
-		{Name: "zremrangebyrank", Arity: 4, Does: Removes, Keys: oneKey, Run: byRank.remove, Summary: "Removes the members between two ranks."},
-		{Name: "zremrangebyscore", Arity: 4, Does: Removes, Keys: oneKey, Run: byScore.remove, Summary: "Removes the members between two scores."},
-		{Name: "zremrangebylex", Arity: 4, Does: Removes, Keys: oneKey, Run: byLex.remove, Summary: "Removes the members between two strings."},
+		{Name: "zcount", Arity: 4, Does: Reads, Keys: oneKey, Run: byScore.countRange, Summary: "Counts the members between two scores."},
+		{Name: "zlexcount", Arity: 4, Does: Reads, Keys: oneKey, Run: byLex.countRange, Summary: "Counts the members between two strings."},
+		{Name: "zremrangebyrank", Arity: 4, Does: Removes, Keys: oneKey, Run: byRank.removeRange, Summary: "Removes the members between two ranks."},
+		{Name: "zremrangebyscore", Arity: 4, Does: Removes, Keys: oneKey, Run: byScore.removeRange, Summary: "Removes the members between two scores."},
+		{Name: "zremrangebylex", Arity: 4, Does: Removes, Keys: oneKey, Run: byLex.removeRange, Summary: "Removes the members between two strings."},
 	})
 }
 
@@ -61,12 +61,12 @@ func parseScoreBound(b []byte) (float64, bool) {
 	return f, errors.Is(err, strconv.ErrRange) || err == nil && f == 0
 }
 
-func (by zsetMeasure) bound(c *Call, i int) (b zsetBound, ok bool) {
+func (by zsetMeasure) parseBound(c *Call, i int) (b zsetBound, ok bool) {
 	arg := c.Args[i]
 	b.text, b.exclusive = bytes.CutPrefix(arg, []byte("("))
 	switch {
 	case by == byRank:
-		b.rank, ok = c.integer(i)
+		b.rank, ok = c.parseIntArg(i)
 		return b, ok
 	case by == byScore:
 		if b.score, ok = parseScoreBound(b.text); !ok {
@@ -84,8 +84,8 @@ func (by zsetMeasure) bound(c *Call, i int) (b zsetBound, ok bool) {
 	return b, true
 }
 
-// edge returns the first rank of a range or, if upper is set, the rank after its end.
-func (by zsetMeasure) edge(z *object.ZSet, b zsetBound, upper bool) int {
+// boundRank returns the first rank of a range or, if upper is set, the rank after its end.
+func (by zsetMeasure) boundRank(z *object.ZSet, b zsetBound, upper bool) int {
 	beyond := b.exclusive != upper // members equal to the bound come before the edge
 	switch n := int64(z.Len()); {
 	case by == byRank:
@@ -106,32 +106,32 @@ func (by zsetMeasure) edge(z *object.ZSet, b zsetBound, upper bool) int {
 	return z.Search(func(s object.Scored) bool { return s.Member > string(b.text) || !beyond && s.Member == string(b.text) })
 }
 
-// ranks returns a key's sorted set, and the half-open range of ranks between the bounds in
+// resolveRanks returns a key's sorted set, and the half-open range of ranks between the bounds in
 // arguments low and high.
-func (by zsetMeasure) ranks(c *Call, key []byte, low, high int) (z *object.ZSet, from, to int, ok bool) {
-	lower, ok := by.bound(c, low)
+func (by zsetMeasure) resolveRanks(c *Call, key []byte, low, high int) (z *object.ZSet, from, to int, ok bool) {
+	lower, ok := by.parseBound(c, low)
 	if !ok {
 		return nil, 0, 0, false
 	}
-	upper, ok := by.bound(c, high)
+	upper, ok := by.parseBound(c, high)
 	if !ok {
 		return nil, 0, 0, false
 	}
 	if z, ok = c.zsetOf(key); !ok {
 		return nil, 0, 0, false
 	}
-	from = by.edge(z, lower, false)
-	return z, from, max(from, by.edge(z, upper, true)), true
+	from = by.boundRank(z, lower, false)
+	return z, from, max(from, by.boundRank(z, upper, true)), true
 }
 
-func (by zsetMeasure) count(c *Call) {
-	if _, from, to, ok := by.ranks(c, c.Args[1], 2, 3); ok {
+func (by zsetMeasure) countRange(c *Call) {
+	if _, from, to, ok := by.resolveRanks(c, c.Args[1], 2, 3); ok {
 		c.Count(to - from)
 	}
 }
 
-func (by zsetMeasure) remove(c *Call) {
-	z, from, to, ok := by.ranks(c, c.Args[1], 2, 3)
+func (by zsetMeasure) removeRange(c *Call) {
+	z, from, to, ok := by.resolveRanks(c, c.Args[1], 2, 3)
 	if !ok {
 		return
 	}
@@ -139,7 +139,7 @@ func (by zsetMeasure) remove(c *Call) {
 		z.Remove(rank)
 	}
 	if c.Count(to - from); to > from {
-		c.changed(c.Args[1], z, keyspace.ZSetEvents, c.spec.Name)
+		c.recordChange(c.Args[1], z, keyspace.ZSetEvents, c.spec.Name)
 	}
 }
 
@@ -152,15 +152,15 @@ type zrange struct {
 	offset, limit int64 // a negative limit means no limit
 }
 
-// options parses the options starting at argument i.
-func (q *zrange) options(c *Call, i int, stored bool) (ok bool) {
+// parseOptions parses the options starting at argument i.
+func (q *zrange) parseOptions(c *Call, i int, stored bool) (ok bool) {
 	for q.limit = -1; i < len(c.Args); i++ {
 		switch word := c.Args[i]; {
 		case !stored && Is(word, "withscores"):
 			q.withScores = true
 		case i+2 < len(c.Args) && Is(word, "limit"):
-			if q.offset, ok = c.integer(i + 1); ok {
-				q.limit, ok = c.integer(i + 2)
+			if q.offset, ok = c.parseIntArg(i + 1); ok {
+				q.limit, ok = c.parseIntArg(i + 2)
 			}
 			if i += 2; !ok {
 				return false
@@ -187,16 +187,16 @@ func (q *zrange) options(c *Call, i int, stored bool) (ok bool) {
 	return false
 }
 
-// ranks returns the sorted set whose key is argument at, and the requested range of ranks.
-func (q *zrange) ranks(c *Call, at int) (z *object.ZSet, from, to int, ok bool) {
-	if !q.options(c, at+3, at > 1) {
+// resolveRanks returns the sorted set whose key is argument at, and the requested range of ranks.
+func (q *zrange) resolveRanks(c *Call, at int) (z *object.ZSet, from, to int, ok bool) {
+	if !q.parseOptions(c, at+3, at > 1) {
 		return nil, 0, 0, false
 	}
 	low, high := at+1, at+2
 	if q.reverse && q.by != byRank {
 		low, high = high, low
 	}
-	switch z, from, to, ok = q.by.ranks(c, c.Args[at], low, high); {
+	switch z, from, to, ok = q.by.resolveRanks(c, c.Args[at], low, high); {
 	case !ok:
 		return nil, 0, 0, false
 	case q.by == byRank && q.reverse:
@@ -215,7 +215,7 @@ func (q *zrange) ranks(c *Call, at int) (z *object.ZSet, from, to int, ok bool) 
 }
 
 func (q zrange) reply(c *Call) {
-	if z, from, to, ok := q.ranks(c, 1); ok {
+	if z, from, to, ok := q.resolveRanks(c, 1); ok {
 		c.replyRange(z, from, to, q.reverse, q.withScores)
 	}
 }
@@ -238,7 +238,7 @@ func (c *Call) replyRange(z *object.ZSet, from, to int, reverse, withScores bool
 
 func zrangestore(c *Call) {
 	q := zrange{open: true}
-	z, from, to, ok := q.ranks(c, 2)
+	z, from, to, ok := q.resolveRanks(c, 2)
 	if !ok {
 		return
 	}
