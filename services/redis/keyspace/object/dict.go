@@ -87,9 +87,9 @@ func (d *Dict[V]) Put(name []byte) (i int, added bool) {
 	d.entries = append(d.entries, dictEntry[V]{name: string(name), hash: dictHash(name)})
 	d.names += len(name)
 	if i >= max(unindexed, len(d.buckets)) && len(d.buckets) < 1<<hashBits {
-		d.index()
+		d.rebuildBuckets()
 	} else if d.buckets != nil {
-		d.link(i)
+		d.linkEntry(i)
 	}
 	return i, true
 }
@@ -114,7 +114,7 @@ func (d *Dict[V]) Remove(i int) {
 	d.entries[last] = dictEntry[V]{}
 	if d.entries = d.entries[:last]; cap(d.entries) > 2*unindexed && last < cap(d.entries)/4 {
 		d.entries = slices.Clone(d.entries)
-		d.index()
+		d.rebuildBuckets()
 	}
 }
 
@@ -132,7 +132,7 @@ func (d *Dict[V]) Scan(cursor uint64, count int, visit func(i int)) uint64 {
 	if cursor>>hashBits == dictEpoch {
 		from = uint32(cursor) % (1 << hashBits)
 	}
-	for shift := d.shift(); from < 1<<hashBits; from = (from>>shift + 1) << shift {
+	for shift := d.bucketShift(); from < 1<<hashBits; from = (from>>shift + 1) << shift {
 		if count <= 0 {
 			return dictEpoch<<hashBits | uint64(from)
 		}
@@ -146,20 +146,20 @@ func (d *Dict[V]) Scan(cursor uint64, count int, visit func(i int)) uint64 {
 	return 0
 }
 
-func (d *Dict[V]) shift() int                 { return hashBits - bits.TrailingZeros(uint(len(d.buckets))) }
-func (d *Dict[V]) bucket(hash uint32) *uint32 { return &d.buckets[hash>>d.shift()] }
+func (d *Dict[V]) bucketShift() int           { return hashBits - bits.TrailingZeros(uint(len(d.buckets))) }
+func (d *Dict[V]) bucket(hash uint32) *uint32 { return &d.buckets[hash>>d.bucketShift()] }
 
-// index rebuilds the buckets, with more buckets than entries.
-func (d *Dict[V]) index() {
+// rebuildBuckets rebuilds the buckets, with more buckets than entries.
+func (d *Dict[V]) rebuildBuckets() {
 	if d.buckets = nil; len(d.entries) > unindexed {
 		d.buckets = make([]uint32, 1<<min(bits.Len(uint(len(d.entries))), hashBits))
 		for i := range d.entries {
-			d.link(i)
+			d.linkEntry(i)
 		}
 	}
 }
 
-func (d *Dict[V]) link(i int) {
+func (d *Dict[V]) linkEntry(i int) {
 	first := d.bucket(d.entries[i].hash)
 	d.entries[i].next, *first = *first, uint32(i+1)
 }

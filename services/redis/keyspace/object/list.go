@@ -73,7 +73,7 @@ func (l *List) Add(name, value []byte) error {
 		return ErrCorrupt
 	}
 	position := binary.BigEndian.Uint64(name)
-	if !isPosition(position) || l.length > 0 && position <= l.entry(l.length-1).position {
+	if !isPosition(position) || l.length > 0 && position <= l.entryAt(l.length-1).position {
 		return ErrCorrupt
 	}
 	l.insert(l.length, position, value)
@@ -82,7 +82,7 @@ func (l *List) Add(name, value []byte) error {
 
 // At returns the value at index i. Its cost is linear in the number of chunks between i and the
 // nearer end.
-func (l *List) At(i int) string { return l.entry(i).value }
+func (l *List) At(i int) string { return l.entryAt(i).value }
 
 // Values yields indexes and values starting at one end, after skipping skip values. The list must
 // not be modified during the iteration.
@@ -102,7 +102,7 @@ func (l *List) Values(from End, skip int) iter.Seq2[int, string] {
 
 // Set replaces the value at index i.
 func (l *List) Set(i int, value []byte) {
-	e := l.entry(i)
+	e := l.entryAt(i)
 	l.size += len(value) - len(e.value)
 	e.value = string(value)
 	l.journalSet(e.position, value)
@@ -123,14 +123,14 @@ func (l *List) Insert(i int, value []byte) { l.insert(i, l.positionBefore(i), va
 // Trim removes n values from one end. The list must have at least n values.
 func (l *List) Trim(at End, n int) {
 	for n > 0 {
-		c := l.end(at)
+		c := l.chunkAtEnd(at)
 		some := min(n, len(c.entries))
 		from := 0
 		if at == Right {
 			from = len(c.entries) - some
 		}
 		for _, e := range c.entries[from : from+some] {
-			l.forget(e)
+			l.recordRemoval(e)
 		}
 		c.entries = slices.Delete(c.entries, from, from+some)
 		l.compactChunk(c)
@@ -142,14 +142,14 @@ func (l *List) Trim(at End, n int) {
 // removed.
 func (l *List) Remove(value []byte, from End, limit int) (n int) {
 	var thinned []*listChunk
-	for c := l.end(from); c != nil && n < limit; c = c.away(from) {
+	for c := l.chunkAtEnd(from); c != nil && n < limit; c = c.neighbourAwayFrom(from) {
 		before := n
 		for k := range c.entries {
 			if from == Right {
 				k = len(c.entries) - 1 - k
 			}
 			if e := &c.entries[k]; n < limit && e.value == string(value) {
-				l.forget(*e)
+				l.recordRemoval(*e)
 				e.position = noPosition
 				n++
 			}
@@ -167,24 +167,24 @@ func (l *List) Remove(value []byte, from End, limit int) (n int) {
 	return n
 }
 
-func (l *List) end(at End) *listChunk {
+func (l *List) chunkAtEnd(at End) *listChunk {
 	if at == Left {
 		return l.first
 	}
 	return l.last
 }
 
-// away returns the neighbouring chunk in the direction away from the given end.
-func (c *listChunk) away(from End) *listChunk {
+// neighbourAwayFrom returns the neighbouring chunk in the direction away from the given end.
+func (c *listChunk) neighbourAwayFrom(from End) *listChunk {
 	if from == Left {
 		return c.next
 	}
 	return c.prev
 }
 
-// find returns the chunk that contains index i, and the index within that chunk. For Len() it
+// findChunk returns the chunk that contains index i, and the index within that chunk. For Len() it
 // returns the end of the last chunk.
-func (l *List) find(i int) (*listChunk, int) {
+func (l *List) findChunk(i int) (*listChunk, int) {
 	if i < l.length/2 {
 		c := l.first
 		for ; i >= len(c.entries); c = c.next {
@@ -199,8 +199,8 @@ func (l *List) find(i int) (*listChunk, int) {
 	return c, i
 }
 
-func (l *List) entry(i int) *listEntry {
-	c, k := l.find(i)
+func (l *List) entryAt(i int) *listEntry {
+	c, k := l.findChunk(i)
 	return &c.entries[k]
 }
 
@@ -214,11 +214,11 @@ func (l *List) walk(i int, from End) iter.Seq2[int, *listEntry] {
 		if from == Right {
 			step = -1
 		}
-		for c, k := l.find(i); yield(i, &c.entries[k]); i += step {
+		for c, k := l.findChunk(i); yield(i, &c.entries[k]); i += step {
 			if k += step; k >= 0 && k < len(c.entries) {
 				continue
 			}
-			if c, k = c.away(from), 0; c == nil {
+			if c, k = c.neighbourAwayFrom(from), 0; c == nil {
 				return
 			} else if from == Right {
 				k = len(c.entries) - 1
@@ -229,13 +229,13 @@ func (l *List) walk(i int, from End) iter.Seq2[int, *listEntry] {
 
 func (l *List) insert(i int, position uint64, value []byte) {
 	if l.first == nil {
-		l.link(nil, nil)
+		l.insertChunk(nil, nil)
 	}
-	c, k := l.find(i)
+	c, k := l.findChunk(i)
 	if len(c.entries) >= listChunkLength {
 		c, k = l.makeRoom(c, k)
 	}
-	l.fill(c, slices.Insert(c.entries, k, listEntry{position, string(value)}))
+	l.setEntries(c, slices.Insert(c.entries, k, listEntry{position, string(value)}))
 	l.length++
 	l.size += len(value)
 	l.journalSet(position, value)
@@ -247,12 +247,12 @@ func (l *List) makeRoom(c *listChunk, k int) (*listChunk, int) {
 	const half = listChunkLength / 2
 	switch {
 	case k == 0 && c.prev == nil:
-		return l.link(nil, c), 0
+		return l.insertChunk(nil, c), 0
 	case k == len(c.entries):
-		return l.link(c, c.next), 0
+		return l.insertChunk(c, c.next), 0
 	}
-	upper := l.link(c, c.next)
-	l.fill(upper, slices.Clone(c.entries[half:]))
+	upper := l.insertChunk(c, c.next)
+	l.setEntries(upper, slices.Clone(c.entries[half:]))
 	if c.entries = slices.Delete(c.entries, half, len(c.entries)); k > half {
 		return upper, k - half
 	}
@@ -266,44 +266,44 @@ func (l *List) compactChunk(c *listChunk) {
 	}
 	switch {
 	case len(c.entries) == 0:
-		l.unlink(c)
+		l.removeChunk(c)
 	case small(c.prev):
-		l.merge(c.prev)
+		l.mergeNextChunk(c.prev)
 	case small(c.next):
-		l.merge(c)
+		l.mergeNextChunk(c)
 	case cap(c.entries) > 8 && len(c.entries) < cap(c.entries)/4:
-		l.fill(c, slices.Clone(c.entries))
+		l.setEntries(c, slices.Clone(c.entries))
 	}
 }
 
-// merge moves the entries of the next chunk into c.
-func (l *List) merge(c *listChunk) {
-	l.fill(c, append(c.entries, c.next.entries...))
-	l.unlink(c.next)
+// mergeNextChunk moves the entries of the next chunk into c.
+func (l *List) mergeNextChunk(c *listChunk) {
+	l.setEntries(c, append(c.entries, c.next.entries...))
+	l.removeChunk(c.next)
 }
 
-// fill sets a chunk's entries, and accounts for any change in capacity.
-func (l *List) fill(c *listChunk, entries []listEntry) {
+// setEntries sets a chunk's entries, and accounts for any change in capacity.
+func (l *List) setEntries(c *listChunk, entries []listEntry) {
 	l.size += (cap(entries) - cap(c.entries)) * int(unsafe.Sizeof(listEntry{}))
 	c.entries = entries
 }
 
-// link inserts a new chunk between two neighbours, where nil stands for an end of the list.
-func (l *List) link(prev, next *listChunk) *listChunk {
+// insertChunk inserts a new chunk between two neighbours, where nil stands for an end of the list.
+func (l *List) insertChunk(prev, next *listChunk) *listChunk {
 	c := new(listChunk)
-	l.join(prev, c)
-	l.join(c, next)
+	l.linkChunks(prev, c)
+	l.linkChunks(c, next)
 	l.size += int(unsafe.Sizeof(*c))
 	return c
 }
 
-func (l *List) unlink(c *listChunk) {
-	l.fill(c, nil)
-	l.join(c.prev, c.next)
+func (l *List) removeChunk(c *listChunk) {
+	l.setEntries(c, nil)
+	l.linkChunks(c.prev, c.next)
 	l.size -= int(unsafe.Sizeof(*c))
 }
 
-func (l *List) join(prev, next *listChunk) {
+func (l *List) linkChunks(prev, next *listChunk) {
 	if prev == nil {
 		l.first = next
 	} else {
@@ -316,8 +316,8 @@ func (l *List) join(prev, next *listChunk) {
 	}
 }
 
-// forget must be called before an entry is removed from its chunk.
-func (l *List) forget(e listEntry) {
+// recordRemoval must be called before an entry is removed from its chunk.
+func (l *List) recordRemoval(e listEntry) {
 	l.length--
 	l.size -= len(e.value)
 	l.journalDelete(e.position)

@@ -19,7 +19,7 @@ func isPosition(p uint64) bool { return p != noPosition && p != pastPositions }
 func (l *List) positionBefore(i int) uint64 {
 	for reach, wanted := 0, 1.0; ; reach, wanted = max(1, 2*reach), min(wanted*1.4+1, listGap/2) {
 		from, to := max(i-reach, 0), min(i+reach, l.length)
-		below, above := l.bounds(from, to)
+		below, above := l.positionBounds(from, to)
 		gap := (above - below) / uint64(to-from+2)
 		if gap < uint64(wanted) {
 			continue
@@ -34,27 +34,27 @@ func (l *List) positionBefore(i int) uint64 {
 			below = above - span
 		}
 		if from < to {
-			l.spread(from, to, i, below, gap)
+			l.spreadPositions(from, to, i, below, gap)
 		}
 		return below + gap*uint64(i-from+1)
 	}
 }
 
-// bounds returns the positions just outside the index range [from, to).
-func (l *List) bounds(from, to int) (below, above uint64) {
+// positionBounds returns the positions just outside the index range [from, to).
+func (l *List) positionBounds(from, to int) (below, above uint64) {
 	below, above = noPosition, pastPositions
 	if from > 0 {
-		below = l.entry(from - 1).position
+		below = l.entryAt(from - 1).position
 	}
 	if to < l.length {
-		above = l.entry(to).position
+		above = l.entryAt(to).position
 	}
 	return below, above
 }
 
-// spread gives the elements in [from, to) evenly spaced positions after position, leaving one free
+// spreadPositions gives the elements in [from, to) evenly spaced positions after position, leaving one free
 // before index hole.
-func (l *List) spread(from, to, hole int, position, gap uint64) {
+func (l *List) spreadPositions(from, to, hole int, position, gap uint64) {
 	// Delete all old names first, because one of them may be the new name of a neighbour.
 	for i, e := range l.walk(from, Left) {
 		if i == to {

@@ -78,8 +78,8 @@ func (l *PendingList) remove(p *Pending) {
 	l.pending.remove(rank)
 }
 
-// count accounts for n added group elements of the given size. n is negative for removed elements.
-func (s *Stream) count(n, size int) { s.grouped, s.size = s.grouped+n, s.size+n*size }
+// accountGroupElements accounts for n added group elements of the given size. n is negative for removed elements.
+func (s *Stream) accountGroupElements(n, size int) { s.grouped, s.size = s.grouped+n, s.size+n*size }
 
 func (s *Stream) findGroup(name string) (*Group, int) {
 	g, rank, _ := s.groups.find(func(g *Group) int { return strings.Compare(g.Name, name) })
@@ -110,7 +110,7 @@ func (s *Stream) CreateGroup(name []byte, last StreamID, read int64) *Group {
 		return nil
 	}
 	s.groups.insert(rank, g)
-	s.count(1, groupSize+len(name))
+	s.accountGroupElements(1, groupSize+len(name))
 	g.Move(last, read)
 	return g
 }
@@ -122,7 +122,7 @@ func (g *Group) Destroy() {
 	}
 	_, rank := g.stream.findGroup(g.Name)
 	g.stream.groups.remove(rank)
-	g.stream.count(-1, groupSize+len(g.Name))
+	g.stream.accountGroupElements(-1, groupSize+len(g.Name))
 	g.stream.journalDelete(g)
 }
 
@@ -155,7 +155,7 @@ func (g *Group) See(name []byte, now int64) (c *Consumer, created bool) {
 	if created = c == nil; created {
 		c = &Consumer{Name: string(name), group: g}
 		g.consumers.insert(rank, c)
-		g.stream.count(1, consumerSize+len(name))
+		g.stream.accountGroupElements(1, consumerSize+len(name))
 		g.stream.members += consumerSize + len(name)
 	}
 	c.Seen = now
@@ -170,7 +170,7 @@ func (g *Group) RemoveConsumer(c *Consumer) {
 	}
 	_, rank := g.findConsumer(c.Name)
 	g.consumers.remove(rank)
-	g.stream.count(-1, consumerSize+len(c.Name))
+	g.stream.accountGroupElements(-1, consumerSize+len(c.Name))
 	g.stream.members -= consumerSize + len(c.Name)
 	g.stream.journalDelete(c)
 }
@@ -183,7 +183,7 @@ func (g *Group) Deliver(to Pending) {
 		p = &Pending{ID: to.ID}
 		g.pending.insert(rank, p)
 		to.Consumer.insert(p)
-		g.stream.count(1, pendingSize)
+		g.stream.accountGroupElements(1, pendingSize)
 	case p.Consumer != to.Consumer:
 		p.Consumer.remove(p)
 		to.Consumer.insert(p)
@@ -196,7 +196,7 @@ func (g *Group) Deliver(to Pending) {
 func (g *Group) Acknowledge(p *Pending) {
 	g.remove(p)
 	p.Consumer.remove(p)
-	g.stream.count(-1, pendingSize)
+	g.stream.accountGroupElements(-1, pendingSize)
 	g.stream.journalDelete(p)
 }
 

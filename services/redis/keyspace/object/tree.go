@@ -61,14 +61,14 @@ func (t *tree[T]) at(rank int) T {
 	n := &t.root
 	for n.branches != nil {
 		var i int
-		i, rank = n.branch(rank)
+		i, rank = n.findBranch(rank)
 		n = n.branches[i].treeNode
 	}
 	return n.items[rank]
 }
 
-// branch returns the branch that contains a rank, and the rank within that branch.
-func (n *treeNode[T]) branch(rank int) (i, within int) {
+// findBranch returns the branch that contains a rank, and the rank within that branch.
+func (n *treeNode[T]) findBranch(rank int) (i, within int) {
 	for ; i < len(n.branches)-1 && rank >= n.branches[i].len; i++ {
 		rank -= n.branches[i].len
 	}
@@ -80,7 +80,7 @@ func (t *tree[T]) insert(rank int, item T) {
 	if t.root.insert(rank, item); len(t.root.items) > fanout {
 		below := t.root
 		t.root = treeNode[T]{[]T{below.items[0]}, []treeBranch[T]{{&below, t.len}}}
-		t.root.split(0)
+		t.root.splitBranch(0)
 	}
 }
 
@@ -89,17 +89,17 @@ func (n *treeNode[T]) insert(rank int, item T) {
 		n.items = slices.Insert(n.items, rank, item)
 		return
 	}
-	i, rank := n.branch(rank)
+	i, rank := n.findBranch(rank)
 	b := &n.branches[i]
 	b.insert(rank, item)
 	b.len++
 	n.items[i] = b.items[0]
-	n.split(i)
+	n.splitBranch(i)
 }
 
-// split halves branch i if it has too many items. Both halves are copied without spare capacity,
+// splitBranch halves branch i if it has too many items. Both halves are copied without spare capacity,
 // which an append-only workload would never use.
-func (n *treeNode[T]) split(i int) {
+func (n *treeNode[T]) splitBranch(i int) {
 	left := &n.branches[i]
 	if len(left.items) <= fanout {
 		return
@@ -132,23 +132,23 @@ func (n *treeNode[T]) remove(rank int) (item T) {
 		n.items = slices.Delete(n.items, rank, rank+1)
 		return item
 	}
-	i, rank := n.branch(rank)
+	i, rank := n.findBranch(rank)
 	b := &n.branches[i]
 	item = b.remove(rank)
 	b.len--
 	if n.items[i] = b.items[0]; len(b.items) < fanout/4 {
-		n.join(max(i-1, 0))
+		n.mergeBranches(max(i-1, 0))
 	}
 	return item
 }
 
-// join merges branch i with the next one, and splits the result evenly if it is too large.
-func (n *treeNode[T]) join(i int) {
+// mergeBranches merges branch i with the next one, and splits the result evenly if it is too large.
+func (n *treeNode[T]) mergeBranches(i int) {
 	left, right := &n.branches[i], n.branches[i+1]
 	left.items, left.branches = append(left.items, right.items...), append(left.branches, right.branches...)
 	left.len += right.len
 	n.items, n.branches = slices.Delete(n.items, i+1, i+2), slices.Delete(n.branches, i+1, i+2)
-	n.split(i)
+	n.splitBranch(i)
 }
 
 // walk yields the items with ranks in [from, to). yield must not modify the tree.

@@ -47,12 +47,14 @@ func (z *ZSet) Score(member []byte) (score float64, found bool) {
 // Rank returns the number of members that sort before member.
 func (z *ZSet) Rank(member []byte) (rank int, found bool) {
 	if i := z.scores.Find(member); i >= 0 {
-		return z.rank(z.scored(i)), true
+		return z.rank(z.scoredAt(i)), true
 	}
 	return 0, false
 }
 
-func (z *ZSet) scored(place int) Scored { return Scored{z.scores.Name(place), *z.scores.Value(place)} }
+func (z *ZSet) scoredAt(place int) Scored {
+	return Scored{z.scores.Name(place), *z.scores.Value(place)}
+}
 
 func (z *ZSet) rank(s Scored) int {
 	return z.order.search(func(x Scored) bool { return x.Score > s.Score || x.Score == s.Score && x.Member >= s.Member })
@@ -74,7 +76,7 @@ func (z *ZSet) Range(from, to int, reverse bool) iter.Seq[Scored] {
 // Set sets the score of a member, adding the member if necessary. score must not be NaN.
 func (z *ZSet) Set(member []byte, score float64) {
 	i, added := z.scores.Put(member)
-	s := z.scored(i)
+	s := z.scoredAt(i)
 	if !added {
 		if s.Score == score {
 			return
@@ -101,7 +103,7 @@ func (z *ZSet) Remove(rank int) Scored {
 // Scan is like Dict.Scan. A small set is returned in sorted order.
 func (z *ZSet) Scan(cursor uint64, count int, visit func(Scored)) uint64 {
 	if z.Len() > SmallDict {
-		return z.scores.Scan(cursor, count, func(i int) { visit(z.scored(i)) })
+		return z.scores.Scan(cursor, count, func(i int) { visit(z.scoredAt(i)) })
 	}
 	for s := range z.order.all {
 		visit(s)
