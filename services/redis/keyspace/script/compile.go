@@ -99,7 +99,7 @@ func compile(source []byte, name string) (f *function, err error) {
 		return nil, err
 	}
 	c := &compiler{proto: &proto{chunk: &chunk{size: 1024 + 2*len(source)}, variadic: true}}
-	c.body = c.block(stmts)
+	c.body = c.compileBlock(stmts)
 	return &function{proto: c.proto}, nil
 }
 
@@ -127,26 +127,26 @@ func syntaxError(e *parse.Error, source []byte, name string) error {
 	return fmt.Errorf("%s:%d: %s", name, line, text)
 }
 
-func refuse(at ast.PositionHolder, text string) {
+func failCompilation(at ast.PositionHolder, text string) {
 	panic(&parse.Error{Pos: ast.Position{Line: at.Line()}, Message: text})
 }
 
-// descend enters a syntax node and enforces the nesting limit. It must be paired with a call of
+// enterNode enters a syntax node and enforces the nesting limit. It must be paired with a call of
 // ascend.
-func (c *compiler) descend(at ast.PositionHolder) {
+func (c *compiler) enterNode(at ast.PositionHolder) {
 	if c.nesting++; c.nesting > maxNesting {
-		refuse(at, "chunk has too many syntax levels")
+		failCompilation(at, "chunk has too many syntax levels")
 	}
 	c.height = max(c.height, 2*(c.nesting-c.floor)+2)
 	c.chunk.size += nodeSize
 }
 
-func (c *compiler) ascend() { c.nesting-- }
+func (c *compiler) leaveNode() { c.nesting-- }
 
-func (c *compiler) declare(at ast.PositionHolder, names ...string) []*variable {
+func (c *compiler) declareVariables(at ast.PositionHolder, names ...string) []*variable {
 	first := len(c.visible)
 	if first+len(names) > maxLocals || c.around > 4*maxLocals {
-		refuse(at, fmt.Sprintf("function has more than %d local variables", maxLocals))
+		failCompilation(at, fmt.Sprintf("function has more than %d local variables", maxLocals))
 	}
 	for _, name := range names {
 		c.visible = append(c.visible, &variable{name: name, slot: len(c.visible)})
@@ -156,11 +156,11 @@ func (c *compiler) declare(at ast.PositionHolder, names ...string) []*variable {
 	return slices.Clone(c.visible[first:])
 }
 
-// leave ends the scope of all variables except the first n.
-func (c *compiler) leave(n int) { c.visible = c.visible[:n] }
+// leaveScope ends the scope of all variables except the first n.
+func (c *compiler) leaveScope(n int) { c.visible = c.visible[:n] }
 
-// resolve looks up a name. The result has a nil variable for a global.
-func (c *compiler) resolve(e *ast.IdentExpr) capture {
+// resolveName looks up a name. The result has a nil variable for a global.
+func (c *compiler) resolveName(e *ast.IdentExpr) capture {
 	for _, v := range slices.Backward(c.visible) {
 		if v.name == e.Value {
 			return capture{v, -1}
@@ -172,22 +172,22 @@ func (c *compiler) resolve(e *ast.IdentExpr) capture {
 	if c.outer == nil {
 		return capture{}
 	}
-	from := c.outer.resolve(e)
+	from := c.outer.resolveName(e)
 	if from.variable == nil {
 		return from
 	}
 	if len(c.captures) == maxCells {
-		refuse(e, fmt.Sprintf("function has more than %d upvalues", maxCells))
+		failCompilation(e, fmt.Sprintf("function has more than %d upvalues", maxCells))
 	}
 	from.captured, c.captures = true, append(c.captures, from)
 	return capture{from.variable, len(c.captures) - 1}
 }
 
-// declare creates a new instance of a variable. Closures that captured an earlier instance keep
+// declareVariable creates a new instance of a variable. Closures that captured an earlier instance keep
 // that one.
-func (m *machine) declare(v *variable, x value) {
+func (m *machine) declareVariable(v *variable, x value) {
 	if v.captured {
-		m.charge(cellSize)
+		m.chargeMemory(cellSize)
 		x = &cell{x}
 	}
 	m.stack[m.base+v.slot] = x
@@ -195,23 +195,23 @@ func (m *machine) declare(v *variable, x value) {
 
 // declareAll pops the values starting at stack index at into new instances of vars.
 func (m *machine) declareAll(vars []*variable, at int) {
-	m.resize(at + len(vars))
+	m.resizeStack(at + len(vars))
 	for i, v := range vars {
-		m.declare(v, m.stack[at+i])
+		m.declareVariable(v, m.stack[at+i])
 	}
 	m.stack = m.stack[:at]
 }
 
-func (c *compiler) block(stmts []ast.Stmt) stmt {
-	defer c.leave(len(c.visible))
-	return c.sequence(stmts)
+func (c *compiler) compileBlock(stmts []ast.Stmt) stmt {
+	defer c.leaveScope(len(c.visible))
+	return c.compileSequence(stmts)
 }
 
-// sequence compiles a block without ending its scope.
-func (c *compiler) sequence(stmts []ast.Stmt) stmt {
+// compileSequence compiles a block without ending its scope.
+func (c *compiler) compileSequence(stmts []ast.Stmt) stmt {
 	all := make([]stmt, len(stmts))
 	for i, s := range stmts {
-		all[i] = c.stmt(s)
+		all[i] = c.compileStmt(s)
 	}
 	return func(m *machine) flow {
 		m.safePoint(1 + len(all))
@@ -224,27 +224,27 @@ func (c *compiler) sequence(stmts []ast.Stmt) stmt {
 	}
 }
 
-func (c *compiler) stmt(s ast.Stmt) stmt {
-	c.descend(s)
-	defer c.ascend()
+func (c *compiler) compileStmt(s ast.Stmt) stmt {
+	c.enterNode(s)
+	defer c.leaveNode()
 	switch s := s.(type) {
 	case *ast.LocalAssignStmt:
-		return c.local(s)
+		return c.compileLocal(s)
 	case *ast.AssignStmt:
-		return c.assign(s.Lhs, s.Rhs)
+		return c.compileAssign(s.Lhs, s.Rhs)
 	case *ast.FuncDefStmt:
-		return c.definition(s)
+		return c.compileFuncDef(s)
 	case *ast.FuncCallStmt:
-		call := c.expr(s.Expr)
+		call := c.compileExpr(s.Expr)
 		return func(m *machine) flow { call(m); return goesOn }
 	case *ast.DoBlockStmt:
-		return c.block(s.Stmts)
+		return c.compileBlock(s.Stmts)
 	case *ast.IfStmt:
 		return c.ifStmt(s)
 	case *ast.WhileStmt:
-		return c.while(s)
+		return c.compileWhile(s)
 	case *ast.RepeatStmt:
-		return c.repeat(s)
+		return c.compileRepeat(s)
 	case *ast.NumberForStmt:
 		return c.numericFor(s)
 	case *ast.GenericForStmt:
@@ -253,32 +253,32 @@ func (c *compiler) stmt(s ast.Stmt) stmt {
 		return c.returnStmt(s)
 	case *ast.BreakStmt:
 		if c.loops == 0 {
-			refuse(s, "no loop to break")
+			failCompilation(s, "no loop to break")
 		}
 		return func(*machine) flow { return breaks }
 	}
-	refuse(s, "Lua 5.1 has neither goto nor labels")
+	failCompilation(s, "Lua 5.1 has neither goto nor labels")
 	return nil
 }
 
-func (c *compiler) local(s *ast.LocalAssignStmt) stmt {
+func (c *compiler) compileLocal(s *ast.LocalAssignStmt) stmt {
 	// The parser sets a last line only for "local function", whose body can refer to its own name.
 	if s.LastLine() != 0 {
-		v := c.declare(s, s.Names...)[0]
-		f := c.expr(s.Exprs[0])
+		v := c.declareVariables(s, s.Names...)[0]
+		f := c.compileExpr(s.Exprs[0])
 		return func(m *machine) flow {
-			m.declare(v, nil)
+			m.declareVariable(v, nil)
 			m.setLocal(v, f(m))
 			return goesOn
 		}
 	}
 	if len(s.Names) == 1 && len(s.Exprs) == 1 {
-		e := c.expr(s.Exprs[0])
-		v := c.declare(s, s.Names...)[0]
-		return func(m *machine) flow { m.declare(v, e(m)); return goesOn }
+		e := c.compileExpr(s.Exprs[0])
+		v := c.declareVariables(s, s.Names...)[0]
+		return func(m *machine) flow { m.declareVariable(v, e(m)); return goesOn }
 	}
-	values := c.list(s.Exprs)
-	vars := c.declare(s, s.Names...)
+	values := c.compileExprList(s.Exprs)
+	vars := c.declareVariables(s, s.Names...)
 	return func(m *machine) flow {
 		at := len(m.stack)
 		values(m)
@@ -302,13 +302,13 @@ type target struct {
 	store      func(m *machine, table, key, v value)
 }
 
-func (c *compiler) target(e ast.Expr) target {
+func (c *compiler) compileTarget(e ast.Expr) target {
 	if e, ok := e.(*ast.AttrGetExpr); ok {
-		s := c.site(e, e.Object)
-		return target{c.expr(e.Object), c.expr(e.Key), func(m *machine, t, key, v value) { m.setIndex(t, key, v, s) }}
+		s := c.newSite(e, e.Object)
+		return target{c.compileExpr(e.Object), c.compileExpr(e.Key), func(m *machine, t, key, v value) { m.setIndex(t, key, v, s) }}
 	}
 	c.chunk.size += nodeSize
-	switch v, line := c.resolve(e.(*ast.IdentExpr)), e.Line(); {
+	switch v, line := c.resolveName(e.(*ast.IdentExpr)), e.Line(); {
 	case v.variable == nil:
 		return target{store: func(m *machine, _, _, _ value) { m.failAt(line, errReadOnly) }}
 	case v.cell < 0:
@@ -318,19 +318,19 @@ func (c *compiler) target(e ast.Expr) target {
 	}
 }
 
-func (c *compiler) assign(left, right []ast.Expr) stmt {
+func (c *compiler) compileAssign(left, right []ast.Expr) stmt {
 	if len(left) > maxLocals {
-		refuse(left[0], fmt.Sprintf("more than %d variables in assignment", maxLocals))
+		failCompilation(left[0], fmt.Sprintf("more than %d variables in assignment", maxLocals))
 	}
 	targets := make([]target, len(left))
 	for i, e := range left {
-		targets[i] = c.target(e)
+		targets[i] = c.compileTarget(e)
 	}
 	if len(left) == 1 && len(right) == 1 && targets[0].table == nil {
-		store, e := targets[0].store, c.expr(right[0])
+		store, e := targets[0].store, c.compileExpr(right[0])
 		return func(m *machine) flow { store(m, nil, nil, e(m)); return goesOn }
 	}
-	values := c.list(right)
+	values := c.compileExprList(right)
 	return func(m *machine) flow {
 		at := len(m.stack)
 		for _, t := range targets {
@@ -343,7 +343,7 @@ func (c *compiler) assign(left, right []ast.Expr) stmt {
 		}
 		first := len(m.stack)
 		values(m)
-		m.resize(first + len(targets))
+		m.resizeStack(first + len(targets))
 		for i, t := range slices.Backward(targets) {
 			t.store(m, m.stack[at+2*i], m.stack[at+2*i+1], m.stack[first+i])
 		}
@@ -352,23 +352,23 @@ func (c *compiler) assign(left, right []ast.Expr) stmt {
 	}
 }
 
-func (c *compiler) definition(s *ast.FuncDefStmt) stmt {
+func (c *compiler) compileFuncDef(s *ast.FuncDefStmt) stmt {
 	name := s.Name.Func
 	if name == nil {
 		name = &ast.AttrGetExpr{Object: s.Name.Receiver, Key: &ast.StringExpr{Value: s.Name.Method}}
 		name.SetLine(s.Line())
 		s.Func.ParList.Names = slices.Insert(s.Func.ParList.Names, 0, "self")
 	}
-	return c.assign([]ast.Expr{name}, []ast.Expr{s.Func})
+	return c.compileAssign([]ast.Expr{name}, []ast.Expr{s.Func})
 }
 
 func (c *compiler) returnStmt(s *ast.ReturnStmt) stmt {
 	if len(s.Exprs) == 1 {
 		if e, ok := s.Exprs[0].(*ast.FuncCallExpr); ok && !e.AdjustRet {
-			prepare, s := c.callee(e)
+			prepare, s := c.compileCallSetup(e)
 			return func(m *machine) flow {
 				at := len(m.stack)
-				if prepare(m); m.callable(at, s).proto != nil {
+				if prepare(m); m.resolveCallable(at, s).proto != nil {
 					return tailCalls
 				}
 				m.call(at, s)
@@ -376,6 +376,6 @@ func (c *compiler) returnStmt(s *ast.ReturnStmt) stmt {
 			}
 		}
 	}
-	values := c.list(s.Exprs)
+	values := c.compileExprList(s.Exprs)
 	return func(m *machine) flow { values(m); return returns }
 }

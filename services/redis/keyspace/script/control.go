@@ -12,9 +12,9 @@ func (c *compiler) ifStmt(s *ast.IfStmt) stmt {
 		if !ok {
 			break
 		}
-		conditions, branches, rest = append(conditions, c.expr(s.Condition)), append(branches, c.block(s.Then)), s.Else
+		conditions, branches, rest = append(conditions, c.compileExpr(s.Condition)), append(branches, c.compileBlock(s.Then)), s.Else
 	}
-	otherwise := c.block(rest)
+	otherwise := c.compileBlock(rest)
 	return func(m *machine) flow {
 		for i, condition := range conditions {
 			if truthy(condition(m)) {
@@ -25,10 +25,10 @@ func (c *compiler) ifStmt(s *ast.IfStmt) stmt {
 	}
 }
 
-// loop compiles a loop body. The caller ends its scope.
-func (c *compiler) loop(stmts []ast.Stmt) stmt {
+// compileLoopBody compiles a loop body. The caller ends its scope.
+func (c *compiler) compileLoopBody(stmts []ast.Stmt) stmt {
 	c.loops++
-	body := c.sequence(stmts)
+	body := c.compileSequence(stmts)
 	c.loops--
 	return body
 }
@@ -41,9 +41,9 @@ func flowAfterLoop(how flow) flow {
 	return how
 }
 
-func (c *compiler) while(s *ast.WhileStmt) stmt {
-	defer c.leave(len(c.visible))
-	condition, body := c.expr(s.Condition), c.loop(s.Stmts)
+func (c *compiler) compileWhile(s *ast.WhileStmt) stmt {
+	defer c.leaveScope(len(c.visible))
+	condition, body := c.compileExpr(s.Condition), c.compileLoopBody(s.Stmts)
 	return func(m *machine) flow {
 		for truthy(condition(m)) {
 			if how := body(m); how != goesOn {
@@ -54,9 +54,9 @@ func (c *compiler) while(s *ast.WhileStmt) stmt {
 	}
 }
 
-func (c *compiler) repeat(s *ast.RepeatStmt) stmt {
-	defer c.leave(len(c.visible))
-	body, condition := c.loop(s.Stmts), c.expr(s.Condition)
+func (c *compiler) compileRepeat(s *ast.RepeatStmt) stmt {
+	defer c.leaveScope(len(c.visible))
+	body, condition := c.compileLoopBody(s.Stmts), c.compileExpr(s.Condition)
 	return func(m *machine) flow {
 		for {
 			if how := body(m); how != goesOn || truthy(condition(m)) {
@@ -68,13 +68,13 @@ func (c *compiler) repeat(s *ast.RepeatStmt) stmt {
 
 // numericFor compiles a numeric for loop.
 func (c *compiler) numericFor(s *ast.NumberForStmt) stmt {
-	defer c.leave(len(c.visible))
+	defer c.leaveScope(len(c.visible))
 	line := s.Line()
 	bound := func(e ast.Expr, what string) func(*machine) float64 {
 		if e == nil {
 			return func(*machine) float64 { return 1 }
 		}
-		x := c.expr(e)
+		x := c.compileExpr(e)
 		return func(m *machine) float64 {
 			f, ok := m.asNumber(x(m))
 			if !ok {
@@ -84,11 +84,11 @@ func (c *compiler) numericFor(s *ast.NumberForStmt) stmt {
 		}
 	}
 	from, to, by := bound(s.Init, "initial value"), bound(s.Limit, "limit"), bound(s.Step, "step")
-	v := c.declare(s, s.Name)[0]
-	body := c.loop(s.Stmts)
+	v := c.declareVariables(s, s.Name)[0]
+	body := c.compileLoopBody(s.Stmts)
 	return func(m *machine) flow {
 		for i, limit, step := from(m), to(m), by(m); step > 0 && i <= limit || step <= 0 && i >= limit; i += step {
-			m.declare(v, number(i))
+			m.declareVariable(v, numberValue(i))
 			if how := body(m); how != goesOn {
 				return flowAfterLoop(how)
 			}
@@ -99,11 +99,11 @@ func (c *compiler) numericFor(s *ast.NumberForStmt) stmt {
 
 // genericFor compiles a generic for loop.
 func (c *compiler) genericFor(s *ast.GenericForStmt) stmt {
-	defer c.leave(len(c.visible))
-	values, where := c.list(s.Exprs), c.site(s)
-	state := c.declare(s, "(function)", "(state)", "(control)")
-	vars := c.declare(s, s.Names...)
-	body := c.loop(s.Stmts)
+	defer c.leaveScope(len(c.visible))
+	values, where := c.compileExprList(s.Exprs), c.newSite(s)
+	state := c.declareVariables(s, "(function)", "(state)", "(control)")
+	vars := c.declareVariables(s, s.Names...)
+	body := c.compileLoopBody(s.Stmts)
 	return func(m *machine) flow {
 		at, first := len(m.stack), m.base+state[0].slot
 		values(m)

@@ -12,15 +12,15 @@ type expr func(*machine) value
 // pusher is compiled code that pushes any number of values onto the stack.
 type pusher func(*machine)
 
-func constant(v value) expr { return func(*machine) value { return v } }
+func constantExpr(v value) expr { return func(*machine) value { return v } }
 
-func (c *compiler) site(at ast.PositionHolder, operands ...ast.Expr) *site {
+func (c *compiler) newSite(at ast.PositionHolder, operands ...ast.Expr) *site {
 	s := &site{line: at.Line()}
 	for i, e := range operands {
 		switch e := e.(type) {
 		case *ast.IdentExpr:
 			s.operands[i] = origin{"upvalue", e.Value}
-			if v := c.resolve(e); v.variable == nil {
+			if v := c.resolveName(e); v.variable == nil {
 				s.operands[i].kind = "global"
 			} else if v.cell < 0 {
 				s.operands[i].kind = "local"
@@ -35,72 +35,72 @@ func (c *compiler) site(at ast.PositionHolder, operands ...ast.Expr) *site {
 	return s
 }
 
-func (c *compiler) expr(e ast.Expr) expr {
-	c.descend(e)
-	defer c.ascend()
+func (c *compiler) compileExpr(e ast.Expr) expr {
+	c.enterNode(e)
+	defer c.leaveNode()
 	switch e := e.(type) {
 	case *ast.TrueExpr:
-		return constant(true)
+		return constantExpr(true)
 	case *ast.FalseExpr:
-		return constant(false)
+		return constantExpr(false)
 	case *ast.StringExpr:
-		return constant(e.Value)
+		return constantExpr(e.Value)
 	case *ast.NumberExpr:
 		f, ok := parseNumber(e.Value)
 		if !ok {
 			panic(&parse.Error{Pos: ast.Position{Line: e.Line()}, Message: "malformed number", Token: e.Value})
 		}
-		return constant(f)
+		return constantExpr(f)
 	case *ast.IdentExpr:
-		return c.name(e)
+		return c.compileName(e)
 	case *ast.AttrGetExpr:
-		o, s := c.operands(e.Object, e.Key), c.site(e, e.Object)
+		o, s := c.compileOperands(e.Object, e.Key), c.newSite(e, e.Object)
 		return func(m *machine) value {
-			t, key := o.values(m)
-			return m.index(t, key, s)
+			t, key := o.evalOperands(m)
+			return m.indexValue(t, key, s)
 		}
 	case *ast.Comma3Expr, *ast.FuncCallExpr:
 		all := c.multiValue(e)
 		return func(m *machine) value {
 			at := len(m.stack)
 			all(m)
-			return m.result(at)
+			return m.popResult(at)
 		}
 	case *ast.TableExpr:
-		return c.constructor(e)
+		return c.compileTableConstructor(e)
 	case *ast.FunctionExpr:
-		return c.closure(e)
+		return c.compileClosure(e)
 	case *ast.LogicalOpExpr:
-		return c.logical(e)
+		return c.compileLogical(e)
 	case *ast.RelationalOpExpr:
-		return c.comparison(e)
+		return c.compileComparison(e)
 	case *ast.ArithmeticOpExpr:
-		return c.arithmetic(e)
+		return c.compileArithmetic(e)
 	case *ast.StringConcatOpExpr:
-		return c.concatenation(e)
+		return c.compileConcat(e)
 	case *ast.UnaryMinusOpExpr:
-		x, s := c.expr(e.Expr), c.site(e, e.Expr)
+		x, s := c.compileExpr(e.Expr), c.newSite(e, e.Expr)
 		return func(m *machine) value {
 			v := x(m)
-			return m.arithmetic(negate, v, v, s)
+			return m.evalArithmetic(negate, v, v, s)
 		}
 	case *ast.UnaryNotOpExpr:
-		x := c.expr(e.Expr)
+		x := c.compileExpr(e.Expr)
 		return func(m *machine) value { return !truthy(x(m)) }
 	case *ast.UnaryLenOpExpr:
-		return c.length(e)
+		return c.compileLength(e)
 	}
-	return constant(nil)
+	return constantExpr(nil)
 }
 
-func (c *compiler) name(e *ast.IdentExpr) expr {
-	switch v := c.resolve(e); {
+func (c *compiler) compileName(e *ast.IdentExpr) expr {
+	switch v := c.resolveName(e); {
 	case v.variable == nil:
 		if global := globals.get(e.Value); global != nil {
-			return constant(global)
+			return constantExpr(global)
 		}
 		name, line := e.Value, e.Line()
-		return func(m *machine) value { return m.global(name, line) }
+		return func(m *machine) value { return m.lookupGlobal(name, line) }
 	case v.cell >= 0:
 		return func(m *machine) value { return m.cells[v.cell].v }
 	default:
@@ -113,8 +113,8 @@ func (c *compiler) name(e *ast.IdentExpr) expr {
 	}
 }
 
-// global returns a global variable whose value differs between scripts.
-func (m *machine) global(name string, line int) value {
+// lookupGlobal returns a global variable whose value differs between scripts.
+func (m *machine) lookupGlobal(name string, line int) value {
 	switch name {
 	case "KEYS":
 		return m.keys
@@ -130,7 +130,7 @@ func (m *machine) global(name string, line int) value {
 // multiValue compiles a call or "..." so that it pushes all its values.
 func (c *compiler) multiValue(e ast.Expr) pusher {
 	if call, ok := e.(*ast.FuncCallExpr); ok {
-		prepare, s := c.callee(call)
+		prepare, s := c.compileCallSetup(call)
 		return func(m *machine) {
 			at := len(m.stack)
 			prepare(m)
@@ -138,18 +138,18 @@ func (c *compiler) multiValue(e ast.Expr) pusher {
 		}
 	}
 	if !c.variadic {
-		refuse(e, "cannot use '...' outside a vararg function near '...'")
+		failCompilation(e, "cannot use '...' outside a vararg function near '...'")
 	}
 	c.spreads = true
 	return func(m *machine) {
-		m.spend(m.varargs)
+		m.spendSteps(m.varargs)
 		m.stack = append(m.stack, m.stack[m.base-m.varargs:m.base]...)
 	}
 }
 
-// spreads reports whether e can produce a variable number of values as the last expression of a
+// isMultiValued reports whether e can produce a variable number of values as the last expression of a
 // list.
-func spreads(e ast.Expr) bool {
+func isMultiValued(e ast.Expr) bool {
 	switch e := e.(type) {
 	case *ast.FuncCallExpr:
 		return !e.AdjustRet
@@ -159,20 +159,20 @@ func spreads(e ast.Expr) bool {
 	return false
 }
 
-func (c *compiler) list(list []ast.Expr) pusher {
+func (c *compiler) compileExprList(list []ast.Expr) pusher {
 	var single []expr
 	var last pusher
 	for i, e := range list {
-		if i < len(list)-1 || !spreads(e) {
-			single = append(single, c.expr(e))
+		if i < len(list)-1 || !isMultiValued(e) {
+			single = append(single, c.compileExpr(e))
 			continue
 		}
-		c.descend(e)
+		c.enterNode(e)
 		last = c.multiValue(e)
-		c.ascend()
+		c.leaveNode()
 	}
 	return func(m *machine) {
-		m.spend(len(single))
+		m.spendSteps(len(single))
 		for _, e := range single {
 			m.push(e(m))
 		}
@@ -182,20 +182,20 @@ func (c *compiler) list(list []ast.Expr) pusher {
 	}
 }
 
-// callee compiles the setup of a call, which pushes the function and its arguments.
-func (c *compiler) callee(e *ast.FuncCallExpr) (pusher, *site) {
+// compileCallSetup compiles the setup of a call, which pushes the function and its arguments.
+func (c *compiler) compileCallSetup(e *ast.FuncCallExpr) (pusher, *site) {
 	if e.Func != nil {
-		f, args := c.expr(e.Func), c.list(e.Args)
+		f, args := c.compileExpr(e.Func), c.compileExprList(e.Args)
 		return func(m *machine) {
 			m.push(f(m))
 			args(m)
-		}, c.site(e, e.Func)
+		}, c.newSite(e, e.Func)
 	}
-	receiver, args, s, method := c.expr(e.Receiver), c.list(e.Args), c.site(e, e.Receiver), value(e.Method)
+	receiver, args, s, method := c.compileExpr(e.Receiver), c.compileExprList(e.Args), c.newSite(e, e.Receiver), value(e.Method)
 	return func(m *machine) {
 		self := receiver(m)
 		m.stack = append(m.stack, nil, self)
-		f := m.index(self, method, s)
+		f := m.indexValue(self, method, s)
 		m.stack[len(m.stack)-2] = f
 		args(m)
 	}, &site{e.Line(), [2]origin{{"method", e.Method}}}
@@ -207,13 +207,13 @@ type operands struct {
 	plain       bool // evaluating right cannot run other code
 }
 
-func (c *compiler) operands(left, right ast.Expr) *operands {
+func (c *compiler) compileOperands(left, right ast.Expr) *operands {
 	_, isConstant := right.(ast.ConstExpr)
 	_, isName := right.(*ast.IdentExpr)
-	return &operands{c.expr(left), c.expr(right), isConstant || isName}
+	return &operands{c.compileExpr(left), c.compileExpr(right), isConstant || isName}
 }
 
-func (o *operands) values(m *machine) (a, b value) {
+func (o *operands) evalOperands(m *machine) (a, b value) {
 	if a = o.left(m); o.plain {
 		return a, o.right(m)
 	}
@@ -223,8 +223,8 @@ func (o *operands) values(m *machine) (a, b value) {
 	return a, b
 }
 
-func (c *compiler) logical(e *ast.LogicalOpExpr) expr {
-	left, right, decides := c.expr(e.Lhs), c.expr(e.Rhs), e.Operator == "or"
+func (c *compiler) compileLogical(e *ast.LogicalOpExpr) expr {
+	left, right, decides := c.compileExpr(e.Lhs), c.compileExpr(e.Rhs), e.Operator == "or"
 	return func(m *machine) value {
 		if v := left(m); truthy(v) == decides {
 			return v
@@ -233,16 +233,16 @@ func (c *compiler) logical(e *ast.LogicalOpExpr) expr {
 	}
 }
 
-func (c *compiler) comparison(e *ast.RelationalOpExpr) expr {
-	o, line, op := c.operands(e.Lhs, e.Rhs), e.Line(), e.Operator
+func (c *compiler) compileComparison(e *ast.RelationalOpExpr) expr {
+	o, line, op := c.compileOperands(e.Lhs, e.Rhs), e.Line(), e.Operator
 	if op == "==" || op == "~=" {
 		return func(m *machine) value {
-			a, b := o.values(m)
+			a, b := o.evalOperands(m)
 			return m.equal(a, b, line) == (op[0] == '=')
 		}
 	}
 	return func(m *machine) value {
-		a, b := o.values(m)
+		a, b := o.evalOperands(m)
 		if op[0] == '>' {
 			a, b = b, a
 		}
@@ -250,26 +250,26 @@ func (c *compiler) comparison(e *ast.RelationalOpExpr) expr {
 	}
 }
 
-func (c *compiler) arithmetic(e *ast.ArithmeticOpExpr) expr {
-	o, s, op := c.operands(e.Lhs, e.Rhs), c.site(e, e.Lhs, e.Rhs), e.Operator[0]
+func (c *compiler) compileArithmetic(e *ast.ArithmeticOpExpr) expr {
+	o, s, op := c.compileOperands(e.Lhs, e.Rhs), c.newSite(e, e.Lhs, e.Rhs), e.Operator[0]
 	return func(m *machine) value {
-		a, b := o.values(m)
-		return m.arithmetic(op, a, b, s)
+		a, b := o.evalOperands(m)
+		return m.evalArithmetic(op, a, b, s)
 	}
 }
 
-func (c *compiler) concatenation(e *ast.StringConcatOpExpr) expr {
+func (c *compiler) compileConcat(e *ast.StringConcatOpExpr) expr {
 	var parts []expr
 	var sites []site
 	for {
 		next, goesOn := e.Rhs.(*ast.StringConcatOpExpr)
-		parts = append(parts, c.expr(e.Lhs))
-		if sites = append(sites, *c.site(e, e.Lhs, e.Rhs)); !goesOn {
+		parts = append(parts, c.compileExpr(e.Lhs))
+		if sites = append(sites, *c.newSite(e, e.Lhs, e.Rhs)); !goesOn {
 			break
 		}
 		e = next
 	}
-	parts = append(parts, c.expr(e.Rhs))
+	parts = append(parts, c.compileExpr(e.Rhs))
 	return func(m *machine) value {
 		at := len(m.stack)
 		for _, part := range parts {
@@ -279,14 +279,14 @@ func (c *compiler) concatenation(e *ast.StringConcatOpExpr) expr {
 	}
 }
 
-func (c *compiler) length(e *ast.UnaryLenOpExpr) expr {
-	x, s := c.expr(e.Expr), c.site(e, e.Expr)
+func (c *compiler) compileLength(e *ast.UnaryLenOpExpr) expr {
+	x, s := c.compileExpr(e.Expr), c.newSite(e, e.Expr)
 	return func(m *machine) value {
 		switch v := x(m).(type) {
 		case string:
-			return integer(len(v))
+			return integerValue(len(v))
 		case *table:
-			return integer(v.length())
+			return integerValue(v.length())
 		default:
 			m.wrongType(s, 0, "get length of", v)
 			return nil
@@ -294,9 +294,9 @@ func (c *compiler) length(e *ast.UnaryLenOpExpr) expr {
 	}
 }
 
-// constructor compiles a table constructor, {...}. Its fields are evaluated onto the stack, each
+// compileTableConstructor compiles a table constructor, {...}. Its fields are evaluated onto the stack, each
 // key before its value.
-func (c *compiler) constructor(e *ast.TableExpr) expr {
+func (c *compiler) compileTableConstructor(e *ast.TableExpr) expr {
 	var all []ast.Expr
 	var keyed []bool
 	pairs, line := 0, e.Line()
@@ -311,7 +311,7 @@ func (c *compiler) constructor(e *ast.TableExpr) expr {
 		}
 		all = append(all, f.Value)
 	}
-	values := c.list(all)
+	values := c.compileExprList(all)
 	return func(m *machine) value {
 		at := len(m.stack)
 		values(m)
@@ -327,7 +327,7 @@ func (c *compiler) constructor(e *ast.TableExpr) expr {
 		}
 		for field, rest := 0, m.stack[at:]; field < len(keyed) && len(rest) > 0; field, rest = field+1, rest[1:] {
 			if keyed[field] {
-				if place(rest[0], items) < 0 { // otherwise the positional item with that index wins
+				if arrayIndex(rest[0], items) < 0 { // otherwise the positional item with that index wins
 					m.rawSet(t, rest[0], rest[1], line)
 				}
 				rest = rest[1:]
@@ -338,16 +338,16 @@ func (c *compiler) constructor(e *ast.TableExpr) expr {
 	}
 }
 
-func (c *compiler) closure(e *ast.FunctionExpr) expr {
+func (c *compiler) compileClosure(e *ast.FunctionExpr) expr {
 	p := &proto{chunk: c.chunk, variadic: e.ParList.HasVargs, height: 2}
 	inner := &compiler{proto: p, outer: c, nesting: c.nesting, floor: c.nesting, around: c.around + len(c.visible)}
-	if p.params = inner.declare(e, e.ParList.Names...); p.variadic {
-		p.arg = inner.declare(e, "arg")[0]
+	if p.params = inner.declareVariables(e, e.ParList.Names...); p.variadic {
+		p.arg = inner.declareVariables(e, "arg")[0]
 	}
-	p.body = inner.block(e.Stmts)
+	p.body = inner.compileBlock(e.Stmts)
 	c.chunk.size += nodeSize + len(p.captures)*cellSize
 	return func(m *machine) value {
-		m.charge(functionSize + len(p.captures)*cellSize)
+		m.chargeMemory(functionSize + len(p.captures)*cellSize)
 		f := &function{proto: p, cells: make([]*cell, len(p.captures))}
 		for i, from := range p.captures {
 			if from.cell < 0 {

@@ -23,17 +23,17 @@ var usualJSON = jsonOptions{digits: 14, encodeDepth: maxNesting, decodeDepth: ma
 func jsonLibrary() fields {
 	all := fields{
 		"_NAME": "cjson", "_VERSION": "2.1.0", "null": null{}, "encode": encodeJSON, "decode": decodeJSON,
-		"encode_number_precision": func(c call) { c.option(0, &c.json.digits, 1, 14) },
-		"encode_max_depth":        func(c call) { c.option(0, &c.json.encodeDepth, 1, math.MaxInt32) },
-		"decode_max_depth":        func(c call) { c.option(0, &c.json.decodeDepth, 1, math.MaxInt32) },
+		"encode_number_precision": func(c call) { c.updateOption(0, &c.json.digits, 1, 14) },
+		"encode_max_depth":        func(c call) { c.updateOption(0, &c.json.encodeDepth, 1, math.MaxInt32) },
+		"decode_max_depth":        func(c call) { c.updateOption(0, &c.json.decodeDepth, 1, math.MaxInt32) },
 		"encode_keep_buffer":      func(c call) { c.push(c.arg(0) != false) },
 		"encode_sparse_array": func(c call) {
 			if c.arg(0) != nil {
 				c.json.sparseAsObject = c.arg(0) == true || c.arg(0) == "on"
 			}
 			c.push(c.json.sparseAsObject)
-			c.option(1, &c.json.sparseRatio, 0, math.MaxInt32)
-			c.option(2, &c.json.sparseSafe, 0, math.MaxInt32)
+			c.updateOption(1, &c.json.sparseRatio, 0, math.MaxInt32)
+			c.updateOption(2, &c.json.sparseSafe, 0, math.MaxInt32)
 		},
 	}
 	for _, name := range []string{"new", "encode_invalid_numbers", "decode_invalid_numbers"} {
@@ -42,33 +42,33 @@ func jsonLibrary() fields {
 	return all
 }
 
-// option sets an option from argument i, if present, and pushes its value.
-func (c call) option(i int, option *int, least, most int) {
+// updateOption sets an option from argument i, if present, and pushes its value.
+func (c call) updateOption(i int, option *int, least, most int) {
 	n := c.integerOr(i, *option)
-	c.check(n >= least && n <= most, i, fmt.Sprintf("expected integer between %d and %d", least, most))
+	c.checkArg(n >= least && n <= most, i, fmt.Sprintf("expected integer between %d and %d", least, most))
 	*option = n
-	c.push(integer(n))
+	c.push(integerValue(n))
 }
 
 func encodeJSON(c call) {
-	c.check(len(c.args) == 1, 0, "expected 1 argument")
+	c.checkArg(len(c.args) == 1, 0, "expected 1 argument")
 	c.push(string(c.appendJSON(nil, c.args[0], 1)))
 }
 
 func (m *machine) appendJSON(buf []byte, v value, nesting int) []byte {
-	m.spend(4)
+	m.spendSteps(4)
 	switch x := v.(type) {
 	case nil, null:
-		return m.add(buf, "null")
+		return m.appendCharged(buf, "null")
 	case bool:
-		return m.add(buf, strconv.FormatBool(x))
+		return m.appendCharged(buf, strconv.FormatBool(x))
 	case string:
 		return m.appendJSONString(buf, x)
 	case float64:
-		if !finite(x) {
+		if !isFinite(x) {
 			m.fail("Cannot serialise number: must not be NaN or Inf")
 		}
-		m.grow(len(buf), 8)
+		m.chargeGrowth(len(buf), 8)
 		return appendNumber(buf, x, m.json.digits)
 	case *table:
 		if nesting > min(m.json.encodeDepth, maxNesting) {
@@ -81,7 +81,7 @@ func (m *machine) appendJSON(buf []byte, v value, nesting int) []byte {
 }
 
 func (m *machine) appendJSONTable(buf []byte, t *table, nesting int) []byte {
-	last, count, isArray := m.indexes(t)
+	last, count, isArray := m.arrayExtent(t)
 	if o := &m.json; isArray && o.sparseRatio > 0 && last > count*o.sparseRatio && last > o.sparseSafe {
 		if isArray = false; !o.sparseAsObject {
 			m.fail("Cannot serialise table: excessively sparse array")
@@ -90,11 +90,11 @@ func (m *machine) appendJSONTable(buf []byte, t *table, nesting int) []byte {
 	if isArray && last > 0 {
 		before := "["
 		for i := range last {
-			buf, before = m.appendJSON(m.add(buf, before), t.at(i+1), nesting+1), ","
+			buf, before = m.appendJSON(m.appendCharged(buf, before), t.at(i+1), nesting+1), ","
 		}
 		return append(buf, ']')
 	}
-	buf = m.add(buf, "{")
+	buf = m.appendCharged(buf, "{")
 	before := ""
 	for key, v := range m.pairs(t) {
 		name, ok := asString(key)
@@ -107,11 +107,11 @@ func (m *machine) appendJSONTable(buf []byte, t *table, nesting int) []byte {
 	return append(buf, '}')
 }
 
-// indexes reports whether all keys are positive integers, and if so returns the largest key and the
+// arrayExtent reports whether all keys are positive integers, and if so returns the largest key and the
 // number of keys.
-func (m *machine) indexes(t *table) (last, count int, ok bool) {
+func (m *machine) arrayExtent(t *table) (last, count int, ok bool) {
 	for key := range m.pairs(t) {
-		i := place(key, math.MaxInt32)
+		i := arrayIndex(key, math.MaxInt32)
 		if i < 0 {
 			return 0, 0, false
 		}
@@ -125,16 +125,16 @@ func (m *machine) indexes(t *table) (last, count int, ok bool) {
 const escaped, escapes = "\"\\/\b\f\n\r\t", `"\/bfnrt`
 
 func (m *machine) appendJSONString(buf []byte, s string) []byte {
-	buf = m.add(buf, `"`)
-	m.spend(len(s))
+	buf = m.appendCharged(buf, `"`)
+	m.spendSteps(len(s))
 	from := 0
 	for i := range len(s) {
 		b := s[i]
 		if b >= ' ' && b != 127 && b != '"' && b != '\\' && b != '/' {
 			continue
 		}
-		buf, from = m.add(buf, s[from:i]), i+1
-		m.charge(6)
+		buf, from = m.appendCharged(buf, s[from:i]), i+1
+		m.chargeMemory(6)
 		if n := strings.IndexByte(escaped, b); n >= 0 {
 			buf = append(buf, '\\', escapes[n])
 		} else {
@@ -142,7 +142,7 @@ func (m *machine) appendJSONString(buf []byte, s string) []byte {
 			buf = append(buf, '\\', 'u', '0', '0', hex[b>>4], hex[b&15])
 		}
 	}
-	return append(m.add(buf, s[from:]), '"')
+	return append(m.appendCharged(buf, s[from:]), '"')
 }
 
 // jsonReader parses JSON text token by token.
@@ -157,44 +157,44 @@ type jsonReader struct {
 }
 
 func decodeJSON(c call) {
-	c.check(len(c.args) == 1, 0, "expected 1 argument")
-	r := jsonReader{machine: c.machine, s: c.text(0)}
+	c.checkArg(len(c.args) == 1, 0, "expected 1 argument")
+	r := jsonReader{machine: c.machine, s: c.stringArg(0)}
 	if len(r.s) >= 2 && (r.s[0] == 0 || r.s[1] == 0) {
 		c.fail("JSON parser does not support UTF-16 or UTF-32")
 	}
-	r.scan()
-	c.push(r.read(1))
+	r.scanToken()
+	c.push(r.parseValue(1))
 	r.expect("T_END", "the end")
 }
 
-func (r *jsonReader) unexpected(wanted string) {
+func (r *jsonReader) failUnexpected(wanted string) {
 	r.fail("Expected %s but found %s at character %d", wanted, r.kind, r.from+1)
 }
 
 func (r *jsonReader) expect(kind, wanted string) {
 	if r.kind != kind {
-		r.unexpected(wanted)
+		r.failUnexpected(wanted)
 	}
-	r.scan()
+	r.scanToken()
 }
 
-// read parses the value that starts at the current token.
-func (r *jsonReader) read(nesting int) value {
+// parseValue parses the value that starts at the current token.
+func (r *jsonReader) parseValue(nesting int) value {
 	if v := r.value; v != nil {
-		r.scan()
+		r.scanToken()
 		return v
 	}
 	isObject, end, wanted := r.kind == "T_OBJ_BEGIN", "T_ARR_END", "comma or array end"
 	if isObject {
 		end, wanted = "T_OBJ_END", "comma or object end"
 	} else if r.kind != "T_ARR_BEGIN" {
-		r.unexpected("value")
+		r.failUnexpected("value")
 	}
 	if nesting > min(r.json.decodeDepth, maxNesting) {
 		r.fail("Found too many nested data structures (%d) at character %d", nesting, r.at)
 	}
 	t := r.newTable(0)
-	r.scan()
+	r.scanToken()
 	for first := true; r.kind != end; first = false {
 		if !first {
 			r.expect("T_COMMA", wanted)
@@ -203,22 +203,22 @@ func (r *jsonReader) read(nesting int) value {
 			key := r.value
 			r.expect("T_STRING", "object key string")
 			r.expect("T_COLON", "colon")
-			r.charge(t.set(key, r.read(nesting+1)))
+			r.chargeMemory(t.set(key, r.parseValue(nesting+1)))
 		} else {
-			r.charge(slotSize)
-			t.array = append(t.array, r.read(nesting+1))
+			r.chargeMemory(slotSize)
+			t.array = append(t.array, r.parseValue(nesting+1))
 		}
 	}
-	r.scan()
+	r.scanToken()
 	return t
 }
 
 var jsonMarks = [...]string{"T_OBJ_BEGIN", "T_OBJ_END", "T_ARR_BEGIN", "T_ARR_END", "T_COMMA", "T_COLON"}
 
-func (r *jsonReader) scan() {
+func (r *jsonReader) scanToken() {
 	rest := strings.TrimLeft(r.s[r.at:], " \t\r\n")
 	r.from, r.value = len(r.s)-len(rest), nil
-	r.spend(4)
+	r.spendSteps(4)
 	token := func(kind string, length int, v value) { r.kind, r.at, r.value = kind, r.from+length, v }
 	switch {
 	case rest == "" || rest[0] == 0:
@@ -239,7 +239,7 @@ func (r *jsonReader) scan() {
 			n++
 		}
 		if f, ok := parseNumber(rest[:n]); ok && rest[0] != '.' {
-			token("T_NUMBER", n, number(f))
+			token("T_NUMBER", n, numberValue(f))
 		} else if rest[0] == '-' || isDigit(rest[0]) {
 			token("invalid number", 0, nil)
 		} else {
@@ -253,12 +253,12 @@ func (r *jsonReader) scanString() {
 	for r.from++; ; {
 		rest := r.s[r.from:]
 		n := strings.IndexAny(rest, "\"\\\x00")
-		if r.spend(4); n < 0 || rest[n] == 0 {
+		if r.spendSteps(4); n < 0 || rest[n] == 0 {
 			r.kind, r.from = "unexpected end of string", r.from+len(untilZero(rest))
 			return
 		}
-		if buf = r.add(buf, rest[:n]); rest[n] == '"' {
-			r.kind, r.value, r.from, r.at = "T_STRING", string(buf), r.quote(), r.from+n+1
+		if buf = r.appendCharged(buf, rest[:n]); rest[n] == '"' {
+			r.kind, r.value, r.from, r.at = "T_STRING", string(buf), r.stringStart(), r.from+n+1
 			return
 		}
 		r.from += n
@@ -267,14 +267,14 @@ func (r *jsonReader) scanString() {
 			r.kind = wrong
 			return
 		}
-		r.charge(length)
+		r.chargeMemory(length)
 		buf, r.from = utf8.AppendRune(buf, char), r.from+length
 	}
 }
 
-// quote returns the start of the string being scanned. At this point r.at is still the end of the
+// stringStart returns the start of the string being scanned. At this point r.at is still the end of the
 // previous token.
-func (r *jsonReader) quote() int { return r.at + strings.IndexByte(r.s[r.at:], '"') }
+func (r *jsonReader) stringStart() int { return r.at + strings.IndexByte(r.s[r.at:], '"') }
 
 // unescape decodes the escape sequence at the start of s.
 func unescape(s string) (char rune, length int, wrong string) {

@@ -25,20 +25,20 @@ type fields = map[string]any
 var globals, stringMeta *table
 
 func init() {
-	text := library(stringLibrary())
-	stringMeta = library(fields{"__index": text})
+	text := newLibrary(stringLibrary())
+	stringMeta = newLibrary(fields{"__index": text})
 	all := baseLibrary()
 	maps.Copy(all, fields{
-		"string": text, "table": library(tableLibrary()), "math": library(mathLibrary()),
-		"redis": library(redisLibrary()), "cjson": library(jsonLibrary()), "cmsgpack": library(msgpackLibrary()),
-		"bit": library(bitLibrary()), "struct": library(structLibrary()),
+		"string": text, "table": newLibrary(tableLibrary()), "math": newLibrary(mathLibrary()),
+		"redis": newLibrary(redisLibrary()), "cjson": newLibrary(jsonLibrary()), "cmsgpack": newLibrary(msgpackLibrary()),
+		"bit": newLibrary(bitLibrary()), "struct": newLibrary(structLibrary()),
 	})
-	globals = library(all)
+	globals = newLibrary(all)
 	globals.set("_G", globals)
-	globals.meta = library(fields{"__index": func(c call) { c.push(c.global(c.text(1), c.caller(1))) }})
+	globals.meta = newLibrary(fields{"__index": func(c call) { c.push(c.lookupGlobal(c.stringArg(1), c.callerLine(1))) }})
 }
 
-func library(all fields) *table {
+func newLibrary(all fields) *table {
 	t := &table{frozen: true}
 	for _, name := range slices.Sorted(maps.Keys(all)) {
 		v := all[name]
@@ -50,9 +50,9 @@ func library(all fields) *table {
 	return t
 }
 
-// caller returns the line of the call at the given level, or 0 if there is none. Level 1 is the
+// callerLine returns the line of the call at the given level, or 0 if there is none. Level 1 is the
 // call of the library function, level 2 is the call of its caller, and so on.
-func (c call) caller(level int) int {
+func (c call) callerLine(level int) int {
 	if level < 1 || level > len(c.callers) {
 		return 0
 	}
@@ -66,8 +66,8 @@ func (c call) arg(i int) value {
 	return nil
 }
 
-// check raises an error about argument i if ok is false.
-func (c call) check(ok bool, i int, why string) {
+// checkArg raises an error about argument i if ok is false.
+func (c call) checkArg(ok bool, i int, why string) {
 	switch {
 	case ok:
 	case !c.method:
@@ -79,7 +79,7 @@ func (c call) check(ok bool, i int, why string) {
 	}
 }
 
-func (c call) expect(ok bool, i int, kind string) {
+func (c call) checkArgType(ok bool, i int, kind string) {
 	if ok {
 		return
 	}
@@ -87,65 +87,67 @@ func (c call) expect(ok bool, i int, kind string) {
 	if i < len(c.args) {
 		got = typeName(c.args[i])
 	}
-	c.check(false, i, fmt.Sprintf("%s expected, got %s", kind, got))
+	c.checkArg(false, i, fmt.Sprintf("%s expected, got %s", kind, got))
 }
 
-func (c call) any(i int) value {
-	c.check(i < len(c.args), i, "value expected")
+func (c call) requiredArg(i int) value {
+	c.checkArg(i < len(c.args), i, "value expected")
 	return c.args[i]
 }
 
-// text returns argument i as a string, and counts the work of reading it once.
-func (c call) text(i int) string {
-	s := c.peek(i)
-	c.spend(len(s) >> 4)
+// stringArg returns argument i as a string, and counts the work of reading it once.
+func (c call) stringArg(i int) string {
+	s := c.peekStringArg(i)
+	c.spendSteps(len(s) >> 4)
 	return s
 }
 
-// peek is like text but counts no work, for callers that read only part of the string.
-func (c call) peek(i int) string {
+// peekStringArg is like text but counts no work, for callers that read only part of the string.
+func (c call) peekStringArg(i int) string {
 	s, ok := asString(c.arg(i))
-	c.expect(ok, i, "string")
+	c.checkArgType(ok, i, "string")
 	return s
 }
 
-func (c call) number(i int) float64 {
+func (c call) numberArg(i int) float64 {
 	f, ok := c.asNumber(c.arg(i))
-	c.expect(ok, i, "number")
+	c.checkArgType(ok, i, "number")
 	return f
 }
 
-// integer returns argument i, clamped so that arithmetic on it cannot overflow.
-func (c call) integer(i int) int { return int(max(-1<<53, min(truncate(c.number(i)), 1<<53))) }
+// integerArg returns argument i, clamped so that arithmetic on it cannot overflow.
+func (c call) integerArg(i int) int {
+	return int(max(-1<<53, min(truncateToInt(c.numberArg(i)), 1<<53)))
+}
 
 func (c call) integerOr(i, otherwise int) int {
 	if c.arg(i) == nil {
 		return otherwise
 	}
-	return c.integer(i)
+	return c.integerArg(i)
 }
 
-func (c call) table(i int) *table {
+func (c call) tableArg(i int) *table {
 	t, ok := c.arg(i).(*table)
-	c.expect(ok, i, "table")
+	c.checkArgType(ok, i, "table")
 	return t
 }
 
 // pushAll pushes several results.
 func (c call) pushAll(all ...value) { c.stack = append(c.stack, all...) }
 
-// part copies a substring, which would otherwise keep the whole string alive without being counted.
-func (m *machine) part(s string) value {
-	m.charge(len(s))
+// copySubstring copies a substring, which would otherwise keep the whole string alive without being counted.
+func (m *machine) copySubstring(s string) value {
+	m.chargeMemory(len(s))
 	return strings.Clone(s)
 }
 
 func (m *machine) newString(b []byte) value {
-	m.grow(0, len(b))
+	m.chargeGrowth(0, len(b))
 	return string(b)
 }
 
-func (m *machine) strings(all [][]byte) *table {
+func (m *machine) newStringTable(all [][]byte) *table {
 	t := m.newTable(len(all))
 	for _, s := range all {
 		t.array = append(t.array, m.newString(s))

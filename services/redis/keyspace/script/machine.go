@@ -86,7 +86,7 @@ type thrown struct {
 
 const stepsPerClockCheck = 2048
 
-func (m *machine) begin(w *resp.Writer, do Do, l limits) {
+func (m *machine) beginScript(w *resp.Writer, do Do, l limits) {
 	m.w, m.do, m.limits, m.json = w, do, l, usualJSON
 	m.began, m.fuel, m.due = time.Now().Add(-l.spent), stepsPerClockCheck, l.memory/2
 }
@@ -97,10 +97,10 @@ func (m *machine) reset() {
 	if cap(buf) > 64<<10 {
 		buf = nil
 	}
-	*m = machine{stack: emptied(m.stack), callers: emptied(m.callers), args: emptied(m.args), buf: buf}
+	*m = machine{stack: resetSlice(m.stack), callers: resetSlice(m.callers), args: resetSlice(m.args), buf: buf}
 }
 
-func emptied[T any](s []T) []T {
+func resetSlice[T any](s []T) []T {
 	if cap(s) > 512 {
 		return nil
 	}
@@ -108,89 +108,89 @@ func emptied[T any](s []T) []T {
 	return s[:0]
 }
 
-func (m *machine) end(err error) {
+func (m *machine) abortScript(err error) {
 	m.ended = err
 	panic(err)
 }
 
-// spend counts work, in steps of a few nanoseconds.
-func (m *machine) spend(steps int) {
+// spendSteps counts work, in steps of a few nanoseconds.
+func (m *machine) spendSteps(steps int) {
 	if m.fuel -= steps; m.fuel < 0 {
-		m.refuel()
+		m.checkLimits()
 	}
 }
 
-func (m *machine) refuel() {
+func (m *machine) checkLimits() {
 	if m.fuel = stepsPerClockCheck; time.Since(m.began) > m.time {
-		m.end(fmt.Errorf("ERR the script has run for more than %v, so it was stopped and rolled back", m.time))
+		m.abortScript(fmt.Errorf("ERR the script has run for more than %v, so it was stopped and rolled back", m.time))
 	}
 	if m.afford != nil && !m.afford(m.used+len(m.stack)*slotSize+m.depth*frameSize) {
-		m.end(ErrStopped)
+		m.abortScript(ErrStopped)
 	}
 }
 
-// touch counts the work of comparing or hashing a value.
-func (m *machine) touch(v value) {
+// spendOnValue counts the work of comparing or hashing a value.
+func (m *machine) spendOnValue(v value) {
 	if s, ok := v.(string); ok {
-		m.spend(len(s) >> 6)
+		m.spendSteps(len(s) >> 6)
 	}
 }
 
-// charge accounts for memory before it is allocated.
-func (m *machine) charge(bytes int) {
+// chargeMemory accounts for memory before it is allocated.
+func (m *machine) chargeMemory(bytes int) {
 	if m.used += bytes; m.used > 2*m.memory {
 		m.outOfMemory()
 	}
-	m.spend(bytes >> 6)
+	m.spendSteps(bytes >> 6)
 }
 
 func (m *machine) outOfMemory() {
-	m.end(fmt.Errorf("ERR the script needs more than %d MiB of memory, or %d for a string, so it was stopped and rolled back",
+	m.abortScript(fmt.Errorf("ERR the script needs more than %d MiB of memory, or %d for a string, so it was stopped and rolled back",
 		m.memory>>20, m.memory>>21))
 }
 
-// grow charges for adding more bytes to a string whose current length is has.
-func (m *machine) grow(has, more int) {
+// chargeGrowth charges for adding more bytes to a string whose current length is has.
+func (m *machine) chargeGrowth(has, more int) {
 	if has+more > m.memory/2 {
 		m.outOfMemory()
 	}
-	m.charge(more)
+	m.chargeMemory(more)
 }
 
-// add appends to a string under construction, and charges for it.
-func (m *machine) add(dst []byte, s string) []byte {
-	m.grow(len(dst), len(s))
+// appendCharged appends to a string under construction, and charges for it.
+func (m *machine) appendCharged(dst []byte, s string) []byte {
+	m.chargeGrowth(len(dst), len(s))
 	return append(dst, s...)
 }
 
 // safePoint is like spend for a safe point, where everything that the script can reach is on the stack.
 // It may measure memory.
 func (m *machine) safePoint(steps int) {
-	if m.spend(steps); m.used > m.due {
-		m.measure()
+	if m.spendSteps(steps); m.used > m.due {
+		m.measureMemory()
 	}
 }
 
-// measure computes how much of the charged memory is still reachable.
-func (m *machine) measure() {
+// measureMemory computes how much of the charged memory is still reachable.
+func (m *machine) measureMemory() {
 	clear(m.stack[len(m.stack):cap(m.stack)])
 	m.epoch++
 	c := census{epoch: m.epoch, size: m.held + len(m.stack)*slotSize, seen: map[unsafe.Pointer]bool{}}
-	c.note(m.keys)
-	c.note(m.argv)
+	c.visitValue(m.keys)
+	c.visitValue(m.argv)
 	for _, v := range m.stack {
-		c.note(v)
+		c.visitValue(v)
 	}
 	for len(c.todo) > 0 {
 		v := c.todo[len(c.todo)-1]
 		c.todo = c.todo[:len(c.todo)-1]
-		c.open(v)
+		c.visitContents(v)
 	}
 	if c.size > m.memory {
 		m.outOfMemory()
 	}
 	m.used, m.due = c.size, c.size+m.memory/2
-	m.refuel()
+	m.checkLimits()
 }
 
 // census adds up the sizes of values.
@@ -201,23 +201,23 @@ type census struct {
 	seen  map[unsafe.Pointer]bool // long strings and chunks that were already counted
 }
 
-func (c *census) once(p unsafe.Pointer, size int) {
+func (c *census) countOnce(p unsafe.Pointer, size int) {
 	if !c.seen[p] {
 		c.seen[p] = true
 		c.size += size
 	}
 }
 
-func (c *census) note(v value) {
+func (c *census) visitValue(v value) {
 	switch x := v.(type) {
 	case string: // no string shares memory with a different string
 		if len(x) < 256 {
 			c.size += len(x)
 		} else {
-			c.once(unsafe.Pointer(unsafe.StringData(x)), len(x))
+			c.countOnce(unsafe.Pointer(unsafe.StringData(x)), len(x))
 		}
 	case *cell:
-		c.note(x.v)
+		c.visitValue(x.v)
 	case *table:
 		if x != nil && !x.frozen && x.mark != c.epoch {
 			x.mark, c.todo = c.epoch, append(c.todo, v)
@@ -225,7 +225,7 @@ func (c *census) note(v value) {
 	case *function:
 		// Functions without upvalues may be shared with other scripts, so they must not be marked.
 		if x.proto != nil {
-			c.once(unsafe.Pointer(x.proto.chunk), x.proto.chunk.size)
+			c.countOnce(unsafe.Pointer(x.proto.chunk), x.proto.chunk.size)
 		}
 		if len(x.cells) == 0 {
 			c.size += functionSize
@@ -235,30 +235,30 @@ func (c *census) note(v value) {
 	}
 }
 
-func (c *census) open(v value) {
+func (c *census) visitContents(v value) {
 	if f, ok := v.(*function); ok {
 		c.size += functionSize + len(f.cells)*cellSize
 		for _, cell := range f.cells {
-			c.note(cell.v)
+			c.visitValue(cell.v)
 		}
 		return
 	}
 	t := v.(*table)
 	c.size += tableSize + cap(t.array)*slotSize + len(t.entries)*entrySize
-	c.note(t.meta)
+	c.visitValue(t.meta)
 	for _, v := range t.array {
-		c.note(v)
+		c.visitValue(v)
 	}
 	for _, e := range t.entries {
-		c.note(e.key)
-		c.note(e.v)
+		c.visitValue(e.key)
+		c.visitValue(e.v)
 	}
 }
 
 func (m *machine) push(v value) { m.stack = append(m.stack, v) }
 
-// resize truncates the stack, or extends it with nils.
-func (m *machine) resize(n int) {
+// resizeStack truncates the stack, or extends it with nils.
+func (m *machine) resizeStack(n int) {
 	has := len(m.stack)
 	if n > has {
 		m.stack = slices.Grow(m.stack, n-has)
@@ -267,8 +267,8 @@ func (m *machine) resize(n int) {
 	m.stack = m.stack[:n]
 }
 
-// result pops the values starting at stack index at, and returns the first.
-func (m *machine) result(at int) (v value) {
+// popResult pops the values starting at stack index at, and returns the first.
+func (m *machine) popResult(at int) (v value) {
 	if len(m.stack) > at {
 		v = m.stack[at]
 	}
@@ -282,7 +282,7 @@ func (m *machine) call(at int, s *site) {
 	outer, depth := m.frame, m.depth
 	m.callers = append(m.callers, s.line)
 	for {
-		f := m.callable(at, s)
+		f := m.resolveCallable(at, s)
 		if m.safePoint(4); len(m.stack) > maxStack {
 			m.failAt(s.line, "stack overflow")
 		}
@@ -293,7 +293,7 @@ func (m *machine) call(at int, s *site) {
 		if m.depth = depth + f.proto.height; m.depth > maxDepth {
 			m.failAt(s.line, "stack overflow")
 		}
-		m.enter(f, at)
+		m.enterFrame(f, at)
 		how := f.proto.body(m)
 		m.stack = append(m.stack[:at], m.stack[m.base+f.proto.slots:]...)
 		if how != tailCalls {
@@ -303,7 +303,7 @@ func (m *machine) call(at int, s *site) {
 	m.frame, m.depth, m.callers = outer, depth, m.callers[:len(m.callers)-1]
 }
 
-func (m *machine) callable(at int, s *site) *function {
+func (m *machine) resolveCallable(at int, s *site) *function {
 	f, ok := m.stack[at].(*function)
 	if !ok {
 		if f, ok = metamethod(m.stack[at], "__call").(*function); !ok {
@@ -319,48 +319,48 @@ func (m *machine) callNative(f *function, at int, s *site) {
 		m.failAt(0, "C stack overflow")
 	}
 	top := len(m.stack)
-	m.spend(top - at)
+	m.spendSteps(top - at)
 	f.native(call{m, f, m.stack[at+1 : top : top], s.operands[0].kind == "method"})
 	m.stack = append(m.stack[:at], m.stack[top:]...)
 	m.natives--
 }
 
-// enter sets up the frame for a call of f.
-func (m *machine) enter(f *function, at int) {
+// enterFrame sets up the frame for a call of f.
+func (m *machine) enterFrame(f *function, at int) {
 	p := f.proto
 	m.frame = frame{cells: f.cells, base: at + 1}
 	if extra := len(m.stack) - m.base - len(p.params); p.variadic && extra > 0 {
 		m.base, m.varargs = len(m.stack), extra
 		m.stack = append(m.stack, m.stack[at+1:at+1+len(p.params)]...)
 	}
-	m.resize(m.base + p.slots)
+	m.resizeStack(m.base + p.slots)
 	for _, v := range p.params {
 		if v.captured {
-			m.declare(v, m.stack[m.base+v.slot])
+			m.declareVariable(v, m.stack[m.base+v.slot])
 		}
 	}
 	if p.arg != nil && p.spreads {
-		m.declare(p.arg, nil)
+		m.declareVariable(p.arg, nil)
 	} else if p.arg != nil {
 		t := m.newTable(m.varargs)
 		t.array = append(t.array, m.stack[m.base-m.varargs:m.base]...)
-		m.charge(t.set("n", integer(m.varargs)))
-		m.declare(p.arg, t)
+		m.chargeMemory(t.set("n", integerValue(m.varargs)))
+		m.declareVariable(p.arg, t)
 	}
 }
 
-// apply calls a function, and returns its first result.
-func (m *machine) apply(line int, f value, args ...value) value {
+// callForValue calls a function, and returns its first result.
+func (m *machine) callForValue(line int, f value, args ...value) value {
 	at := len(m.stack)
 	m.stack = append(append(m.stack, f), args...)
 	m.depth += 4
 	m.call(at, &site{line: line})
 	m.depth -= 4
-	return m.result(at)
+	return m.popResult(at)
 }
 
-// protect is like call, but catches an error and returns it. It leaves no results in that case.
-func (m *machine) protect(at int) (e *thrown) {
+// callProtected is like call, but catches an error and returns it. It leaves no results in that case.
+func (m *machine) callProtected(at int) (e *thrown) {
 	outer, callers, depth, natives, held := m.frame, len(m.callers), m.depth, m.natives, m.held
 	defer func() {
 		if m.ended != nil {
@@ -370,7 +370,7 @@ func (m *machine) protect(at int) (e *thrown) {
 			if e, _ = r.(*thrown); e == nil {
 				panic(r)
 			}
-			m.spend(100 + m.depth - depth)
+			m.spendSteps(100 + m.depth - depth)
 			m.stack, m.callers = m.stack[:at], m.callers[:callers]
 			m.frame, m.depth, m.natives, m.held = outer, depth, natives, held
 		}
@@ -393,7 +393,7 @@ func (m *machine) failAt(line int, text string) {
 	if line > 0 {
 		text = fmt.Sprintf("user_script:%d: %s", line, text)
 	}
-	m.grow(0, len(text))
+	m.chargeGrowth(0, len(text))
 	m.throw(text, line)
 }
 

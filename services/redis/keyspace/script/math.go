@@ -10,16 +10,16 @@ import (
 func mathLibrary() fields {
 	all := fields{
 		"pi": math.Pi, "huge": math.Inf(1), "random": random,
-		"randomseed": func(c call) { c.seed = uint64(uint32(c.integer(0)))<<16 | 0x330e },
-		"min":        func(c call) { extreme(c, -1) },
-		"max":        func(c call) { extreme(c, 1) },
-		"ldexp":      func(c call) { c.push(math.Ldexp(c.number(0), c.integer(1))) },
+		"randomseed": func(c call) { c.seed = uint64(uint32(c.integerArg(0)))<<16 | 0x330e },
+		"min":        func(c call) { pushMinOrMax(c, -1) },
+		"max":        func(c call) { pushMinOrMax(c, 1) },
+		"ldexp":      func(c call) { c.push(math.Ldexp(c.numberArg(0), c.integerArg(1))) },
 		"frexp": func(c call) {
-			fraction, exponent := math.Frexp(c.number(0))
-			c.pushAll(fraction, integer(exponent))
+			fraction, exponent := math.Frexp(c.numberArg(0))
+			c.pushAll(fraction, integerValue(exponent))
 		},
 		"modf": func(c call) {
-			whole, fraction := math.Modf(c.number(0))
+			whole, fraction := math.Modf(c.numberArg(0))
 			c.pushAll(whole, fraction)
 		},
 	}
@@ -30,10 +30,10 @@ func mathLibrary() fields {
 		"deg": func(x float64) float64 { return x / (math.Pi / 180) },
 		"rad": func(x float64) float64 { return x * (math.Pi / 180) },
 	} {
-		all[name] = func(c call) { c.push(number(f(c.number(0)))) }
+		all[name] = func(c call) { c.push(numberValue(f(c.numberArg(0)))) }
 	}
 	for name, f := range map[string]func(a, b float64) float64{"fmod": math.Mod, "mod": math.Mod, "pow": power, "atan2": math.Atan2} {
-		all[name] = func(c call) { c.push(number(f(c.number(0), c.number(1)))) }
+		all[name] = func(c call) { c.push(numberValue(f(c.numberArg(0), c.numberArg(1)))) }
 	}
 	return all
 }
@@ -47,14 +47,14 @@ func log10(x float64) float64 {
 	return y
 }
 
-func extreme(c call, sign float64) {
-	found := c.number(0)
+func pushMinOrMax(c call, sign float64) {
+	found := c.numberArg(0)
 	for i := 1; i < len(c.args); i++ {
-		if f := c.number(i); sign*f > sign*found {
+		if f := c.numberArg(i); sign*f > sign*found {
 			found = f
 		}
 	}
-	c.push(number(found))
+	c.push(numberValue(found))
 }
 
 // random implements POSIX's lrand48, so that a seed produces the same numbers as in Redis.
@@ -71,12 +71,12 @@ func random(c call) {
 		return
 	case 1:
 	case 2:
-		low = c.integer(0)
+		low = c.integerArg(0)
 	default:
 		c.fail("wrong number of arguments")
 	}
-	high := c.integer(last)
-	c.check(low <= high, last, "interval is empty")
+	high := c.integerArg(last)
+	c.checkArg(low <= high, last, "interval is empty")
 	c.push(math.Floor(r*float64(high-low+1)) + float64(low))
 }
 
@@ -86,7 +86,7 @@ func bitLibrary() fields {
 	for name, f := range map[string]func(uint32) uint32{
 		"tobit": func(a uint32) uint32 { return a }, "bnot": func(a uint32) uint32 { return ^a }, "bswap": bits.ReverseBytes32,
 	} {
-		all[name] = func(c call) { c.pushBits(f(c.bits(0))) }
+		all[name] = func(c call) { c.pushBits(f(c.bitsArg(0))) }
 	}
 	for name, f := range map[string]func(a, b uint32) uint32{
 		"band": func(a, b uint32) uint32 { return a & b },
@@ -94,9 +94,9 @@ func bitLibrary() fields {
 		"bxor": func(a, b uint32) uint32 { return a ^ b },
 	} {
 		all[name] = func(c call) {
-			result := c.bits(0)
+			result := c.bitsArg(0)
 			for i := 1; i < len(c.args); i++ {
-				result = f(result, c.bits(i))
+				result = f(result, c.bitsArg(i))
 			}
 			c.pushBits(result)
 		}
@@ -108,23 +108,25 @@ func bitLibrary() fields {
 		"rol":     bits.RotateLeft32,
 		"ror":     func(a uint32, n int) uint32 { return bits.RotateLeft32(a, -n) },
 	} {
-		all[name] = func(c call) { c.pushBits(f(c.bits(0), int(c.bits(1)&31))) }
+		all[name] = func(c call) { c.pushBits(f(c.bitsArg(0), int(c.bitsArg(1)&31))) }
 	}
 	return all
 }
 
-// bits returns the low 32 bits of argument i. Adding the constant moves them to the low end of the
+// bitsArg returns the low 32 bits of argument i. Adding the constant moves them to the low end of the
 // mantissa.
-func (c call) bits(i int) uint32 { return uint32(math.Float64bits(c.number(i) + (1<<52 + 1<<51))) }
+func (c call) bitsArg(i int) uint32 {
+	return uint32(math.Float64bits(c.numberArg(i) + (1<<52 + 1<<51)))
+}
 
-func (c call) pushBits(b uint32) { c.push(integer(int(int32(b)))) }
+func (c call) pushBits(b uint32) { c.push(integerValue(int(int32(b)))) }
 
 func toHex(c call) {
 	format, digits := "%08x", 8
 	if len(c.args) > 1 {
-		if digits = int(int32(c.bits(1))); digits < 0 {
+		if digits = int(int32(c.bitsArg(1))); digits < 0 {
 			format, digits = "%08X", -digits
 		}
 	}
-	c.push(fmt.Sprintf(format, c.bits(0))[8-min(digits, 8):])
+	c.push(fmt.Sprintf(format, c.bitsArg(0))[8-min(digits, 8):])
 }

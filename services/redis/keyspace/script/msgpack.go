@@ -9,7 +9,7 @@ func msgpackLibrary() fields {
 		"_NAME": "cmsgpack", "_VERSION": "lua-cmsgpack 0.4.0", "pack": packAll,
 		"unpack":       func(c call) { unpackSome(c, 0, 0) },
 		"unpack_one":   func(c call) { unpackSome(c, 1, c.integerOr(1, 0)) },
-		"unpack_limit": func(c call) { unpackSome(c, c.integer(1), c.integerOr(2, 0)) },
+		"unpack_limit": func(c call) { unpackSome(c, c.integerArg(1), c.integerOr(2, 0)) },
 	}
 }
 
@@ -17,10 +17,10 @@ func msgpackLibrary() fields {
 const maxPacked = 16
 
 func packAll(c call) {
-	c.check(len(c.args) > 0, -1, "MessagePack pack needs input.")
+	c.checkArg(len(c.args) > 0, -1, "MessagePack pack needs input.")
 	var buf []byte
 	for _, v := range c.args {
-		buf = c.pack(buf, v, 0)
+		buf = c.appendMsgpack(buf, v, 0)
 	}
 	c.push(string(buf))
 }
@@ -46,9 +46,9 @@ func appendLength(buf []byte, n, fits int, short, long byte) []byte {
 	return appendTagged(buf, long+1, uint64(n), 4)
 }
 
-func (m *machine) pack(buf []byte, v value, nesting int) []byte {
-	m.spend(4)
-	m.grow(len(buf), 4)
+func (m *machine) appendMsgpack(buf []byte, v value, nesting int) []byte {
+	m.spendSteps(4)
+	m.chargeGrowth(len(buf), 4)
 	switch x := v.(type) {
 	case bool:
 		if x {
@@ -59,23 +59,23 @@ func (m *machine) pack(buf []byte, v value, nesting int) []byte {
 		return packNumber(buf, x)
 	case string:
 		if len(x) >= 32 && len(x) <= math.MaxUint8 {
-			return m.add(append(buf, 0xd9, byte(len(x))), x)
+			return m.appendCharged(append(buf, 0xd9, byte(len(x))), x)
 		}
-		return m.add(appendLength(buf, len(x), 32, 0xa0, 0xda), x)
+		return m.appendCharged(appendLength(buf, len(x), 32, 0xa0, 0xda), x)
 	case *table:
 		if nesting == maxPacked {
 			break
 		}
-		if last, count, ok := m.indexes(x); ok && last == count {
+		if last, count, ok := m.arrayExtent(x); ok && last == count {
 			buf = appendLength(buf, count, 16, 0x90, 0xdc)
 			for i := range count {
-				buf = m.pack(buf, x.at(i+1), nesting+1)
+				buf = m.appendMsgpack(buf, x.at(i+1), nesting+1)
 			}
 			return buf
 		}
-		buf = appendLength(buf, m.count(x), 16, 0x80, 0xde)
+		buf = appendLength(buf, m.countPairs(x), 16, 0x80, 0xde)
 		for key, v := range m.pairs(x) {
-			buf = m.pack(m.pack(buf, key, nesting+1), v, nesting+1)
+			buf = m.appendMsgpack(m.appendMsgpack(buf, key, nesting+1), v, nesting+1)
 		}
 		return buf
 	}
@@ -83,7 +83,7 @@ func (m *machine) pack(buf []byte, v value, nesting int) []byte {
 }
 
 func packNumber(buf []byte, f float64) []byte {
-	n := truncate(f)
+	n := truncateToInt(f)
 	switch {
 	case float64(n) != f && float64(float32(f)) == f:
 		return appendTagged(buf, 0xca, uint64(math.Float32bits(float32(f))), 4)
@@ -104,7 +104,7 @@ func packNumber(buf []byte, f float64) []byte {
 // unpackSome pushes the values starting at offset. If offset or limit is not 0, it first pushes the
 // offset of the remaining input, or -1 if nothing remains.
 func unpackSome(c call, limit, offset int) {
-	s := c.peek(0)
+	s := c.peekStringArg(0)
 	if limit < 0 || offset < 0 {
 		c.fail("Invalid request to unpack with offset of %d and limit of %d.", offset, len(s))
 	} else if offset > len(s) {
@@ -112,16 +112,16 @@ func unpackSome(c call, limit, offset int) {
 	}
 	u, first, all := unpacker{c.machine, s[offset:]}, len(c.stack), limit == 0 && offset == 0
 	if !all {
-		c.push(integer(-1))
+		c.push(integerValue(-1))
 	}
 	for n := 0; u.rest != "" && (all || n < limit); n++ {
 		if n == maxResults {
 			c.fail("stack overflow (too many return values at once; use unpack_one or unpack_limit instead.)")
 		}
-		c.push(u.read(0))
+		c.push(u.readValue(0))
 	}
 	if !all && u.rest != "" {
-		c.stack[first] = integer(len(s) - len(u.rest))
+		c.stack[first] = integerValue(len(s) - len(u.rest))
 	}
 }
 
@@ -130,66 +130,66 @@ type unpacker struct {
 	rest string
 }
 
-func (u *unpacker) need(n uint64) int {
+func (u *unpacker) requireBytes(n uint64) int {
 	if n > uint64(len(u.rest)) {
 		u.fail("Missing bytes in input.")
 	}
 	return int(n)
 }
 
-func (u *unpacker) take(n uint64) (s string) {
-	s, u.rest = u.rest[:u.need(n)], u.rest[n:]
+func (u *unpacker) readBytes(n uint64) (s string) {
+	s, u.rest = u.rest[:u.requireBytes(n)], u.rest[n:]
 	return s
 }
 
-func (u *unpacker) uint(bytes uint64) (n uint64) {
-	for _, b := range []byte(u.take(bytes)) {
+func (u *unpacker) readUint(bytes uint64) (n uint64) {
+	for _, b := range []byte(u.readBytes(bytes)) {
 		n = n<<8 | uint64(b)
 	}
 	return n
 }
 
-func (u *unpacker) read(nesting int) value {
-	if u.spend(4); nesting > maxNesting {
+func (u *unpacker) readValue(nesting int) value {
+	if u.spendSteps(4); nesting > maxNesting {
 		u.fail("stack overflow (the input is nested too deeply)")
 	}
-	switch tag := u.uint(1); {
+	switch tag := u.readUint(1); {
 	case tag < 0x80 || tag >= 0xe0:
-		return integer(int(int8(tag)))
+		return integerValue(int(int8(tag)))
 	case tag < 0x90:
 		return u.readMap(tag&15, nesting)
 	case tag < 0xa0:
 		return u.readArray(tag&15, nesting)
 	case tag < 0xc0:
-		return u.part(u.take(tag & 31))
+		return u.copySubstring(u.readBytes(tag & 31))
 	case tag == 0xc0:
 		return nil
 	case tag == 0xc2 || tag == 0xc3:
 		return tag == 0xc3
 	case tag == 0xca:
-		return float64(math.Float32frombits(uint32(u.uint(4))))
+		return float64(math.Float32frombits(uint32(u.readUint(4))))
 	case tag == 0xcb:
-		return math.Float64frombits(u.uint(8))
+		return math.Float64frombits(u.readUint(8))
 	case tag >= 0xcc && tag <= 0xcf:
-		return float64(int64(u.uint(1 << (tag - 0xcc)))) // the largest values become negative, as in Redis
+		return float64(int64(u.readUint(1 << (tag - 0xcc)))) // the largest values become negative, as in Redis
 	case tag >= 0xd0 && tag <= 0xd3:
 		bytes := uint64(1) << (tag - 0xd0)
-		return float64(int64(u.uint(bytes)<<(64-8*bytes)) >> (64 - 8*bytes))
+		return float64(int64(u.readUint(bytes)<<(64-8*bytes)) >> (64 - 8*bytes))
 	case tag >= 0xd9 && tag <= 0xdb:
-		return u.part(u.take(u.uint(1 << (tag - 0xd9))))
+		return u.copySubstring(u.readBytes(u.readUint(1 << (tag - 0xd9))))
 	case tag == 0xdc || tag == 0xdd:
-		return u.readArray(u.uint(2<<(tag-0xdc)), nesting)
+		return u.readArray(u.readUint(2<<(tag-0xdc)), nesting)
 	case tag == 0xde || tag == 0xdf:
-		return u.readMap(u.uint(2<<(tag-0xde)), nesting)
+		return u.readMap(u.readUint(2<<(tag-0xde)), nesting)
 	}
 	u.fail("Bad data format in input.")
 	return nil
 }
 
 func (u *unpacker) readArray(n uint64, nesting int) value {
-	t := u.newTable(u.need(n))
+	t := u.newTable(u.requireBytes(n))
 	for range n {
-		t.array = append(t.array, u.read(nesting+1))
+		t.array = append(t.array, u.readValue(nesting+1))
 	}
 	return t
 }
@@ -197,8 +197,8 @@ func (u *unpacker) readArray(n uint64, nesting int) value {
 func (u *unpacker) readMap(n uint64, nesting int) value {
 	t := u.newTable(0)
 	for range n {
-		key := u.read(nesting + 1)
-		u.rawSet(t, key, u.read(nesting+1), 0)
+		key := u.readValue(nesting + 1)
+		u.rawSet(t, key, u.readValue(nesting+1), 0)
 	}
 	return t
 }

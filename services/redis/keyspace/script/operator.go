@@ -42,10 +42,10 @@ func metamethod(v, event value) value {
 // maxChain limits the length of an __index or __newindex chain.
 const maxChain = 100
 
-func (m *machine) index(v, key value, s *site) value {
+func (m *machine) indexValue(v, key value, s *site) value {
 	for range maxChain {
 		t, ok := v.(*table)
-		if m.touch(key); ok {
+		if m.spendOnValue(key); ok {
 			if found := t.get(key); found != nil || t.meta == nil {
 				return found
 			}
@@ -58,7 +58,7 @@ func (m *machine) index(v, key value, s *site) value {
 			}
 			return nil
 		case *function:
-			return m.apply(s.line, handler, v, key)
+			return m.callForValue(s.line, handler, v, key)
 		}
 		v = handler
 	}
@@ -77,9 +77,9 @@ func (m *machine) setIndex(v, key, to value, s *site) {
 			m.rawSet(t, key, to, s.line)
 			return
 		}
-		m.touch(key)
+		m.spendOnValue(key)
 		if _, ok := handler.(*function); ok {
-			m.apply(s.line, handler, v, key, to)
+			m.callForValue(s.line, handler, v, key, to)
 			return
 		}
 		v = handler
@@ -95,7 +95,7 @@ func (m *machine) callEitherMetamethod(event, a, b value, s *site) (value, bool)
 			return nil, false
 		}
 	}
-	return m.apply(s.line, handler, a, b), true
+	return m.callForValue(s.line, handler, a, b), true
 }
 
 // negate is the operator of unary minus.
@@ -128,11 +128,11 @@ func power(a, b float64) float64 {
 	return math.Pow(a, b)
 }
 
-func (m *machine) arithmetic(op byte, a, b value, s *site) value {
+func (m *machine) evalArithmetic(op byte, a, b value, s *site) value {
 	x, okA := m.asNumber(a)
 	y, okB := m.asNumber(b)
 	if okA && okB {
-		return number(calculate(op, x, y))
+		return numberValue(calculate(op, x, y))
 	}
 	v, ok := m.callEitherMetamethod(arithmeticEvents[op], a, b, s)
 	if !ok && okA {
@@ -146,14 +146,14 @@ func (m *machine) arithmetic(op byte, a, b value, s *site) value {
 // callSharedMetamethod calls a metamethod that the operands have in common.
 func (m *machine) callSharedMetamethod(event, a, b value, line int) (result, ok bool) {
 	handler := metamethod(a, event)
-	if m.touch(handler); handler == nil || handler != metamethod(b, event) {
+	if m.spendOnValue(handler); handler == nil || handler != metamethod(b, event) {
 		return false, false
 	}
-	return truthy(m.apply(line, handler, a, b)), true
+	return truthy(m.callForValue(line, handler, a, b)), true
 }
 
 func (m *machine) equal(a, b value, line int) bool {
-	if m.touch(a); a == b {
+	if m.spendOnValue(a); a == b {
 		return true
 	}
 	if t, ok := a.(*table); !ok || t.meta == nil {
@@ -172,7 +172,7 @@ func (m *machine) less(a, b value, orEqual bool, line int) bool {
 		}
 	case string:
 		if y, ok := b.(string); ok {
-			m.touch(a)
+			m.spendOnValue(a)
 			return x < y || orEqual && x == y
 		}
 	}
@@ -211,7 +211,7 @@ func (m *machine) concat(at int, sites []site) value {
 			first--
 		}
 		if first < last {
-			m.stack = append(m.stack[:first], m.join(m.stack[first:]))
+			m.stack = append(m.stack[:first], m.joinStrings(m.stack[first:]))
 			continue
 		}
 		a, b, s := m.stack[last-1], m.stack[last], &sites[last-1-at]
@@ -223,11 +223,11 @@ func (m *machine) concat(at int, sites []site) value {
 		}
 		m.stack = append(m.stack[:last-1], v)
 	}
-	return m.result(at)
+	return m.popResult(at)
 }
 
-// join concatenates strings and numbers.
-func (m *machine) join(parts []value) value {
+// joinStrings concatenates strings and numbers.
+func (m *machine) joinStrings(parts []value) value {
 	var digits [24]byte
 	size := 0
 	for _, v := range parts {
@@ -237,7 +237,7 @@ func (m *machine) join(parts []value) value {
 			size += len(digits)
 		}
 	}
-	m.grow(0, size)
+	m.chargeGrowth(0, size)
 	var b strings.Builder
 	b.Grow(size)
 	for _, v := range parts {

@@ -28,14 +28,14 @@ func (p *matcher) match(i, j int) int {
 	if p.nesting++; p.nesting > maxNesting {
 		p.fail("pattern too complex")
 	}
-	i = p.items(i, j)
+	i = p.matchItems(i, j)
 	p.nesting--
 	return i
 }
 
-func (p *matcher) items(i, j int) int {
+func (p *matcher) matchItems(i, j int) int {
 	for i >= 0 {
-		p.spend(1)
+		p.spendSteps(1)
 		switch rest := p.pattern[j:]; {
 		case rest == "":
 			return i
@@ -45,21 +45,21 @@ func (p *matcher) items(i, j int) int {
 			}
 			return i
 		case rest[0] == '(':
-			return p.open(i, j+1)
+			return p.openCapture(i, j+1)
 		case rest[0] == ')':
-			return p.close(i, j+1)
+			return p.closeCapture(i, j+1)
 		case strings.HasPrefix(rest, "%b"):
-			i, j = p.balanced(i, rest[2:]), j+4
+			i, j = p.matchBalanced(i, rest[2:]), j+4
 		case strings.HasPrefix(rest, "%f"):
-			i, j = p.frontier(i, j+2)
+			i, j = p.matchFrontier(i, j+2)
 		case len(rest) > 1 && rest[0] == '%' && isDigit(rest[1]):
 			i, j = p.matchBackReference(i, int(rest[1])-'1'), j+2
 		default:
 			end := p.classEnd(j)
 			if end < len(p.pattern) && strings.IndexByte("?*+-", p.pattern[end]) >= 0 {
-				return p.repeated(i, j, end)
+				return p.matchRepeated(i, j, end)
 			}
-			if !p.fits(i, j, end) {
+			if !p.matchesClass(i, j, end) {
 				return -1
 			}
 			i, j = i+1, end
@@ -68,14 +68,14 @@ func (p *matcher) items(i, j int) int {
 	return -1
 }
 
-// repeated matches the class pattern[j:end] with the quantifier that follows it, and then the rest
+// matchRepeated matches the class pattern[j:end] with the quantifier that follows it, and then the rest
 // of the pattern.
-func (p *matcher) repeated(i, j, end int) int {
+func (p *matcher) matchRepeated(i, j, end int) int {
 	least, most := i, len(p.s)
 	switch p.pattern[end] {
 	case '-':
 		for ; ; i++ {
-			if found := p.match(i, end+1); found >= 0 || !p.fits(i, j, end) {
+			if found := p.match(i, end+1); found >= 0 || !p.matchesClass(i, j, end) {
 				return found
 			}
 		}
@@ -84,7 +84,7 @@ func (p *matcher) repeated(i, j, end int) int {
 	case '?':
 		most = i + 1
 	}
-	for i < most && p.fits(i, j, end) {
+	for i < most && p.matchesClass(i, j, end) {
 		i++
 	}
 	for ; i >= least; i-- {
@@ -95,7 +95,7 @@ func (p *matcher) repeated(i, j, end int) int {
 	return -1
 }
 
-func (p *matcher) open(i, j int) int {
+func (p *matcher) openCapture(i, j int) int {
 	if p.count == len(p.captures) {
 		p.fail("too many captures")
 	}
@@ -110,7 +110,7 @@ func (p *matcher) open(i, j int) int {
 	return i
 }
 
-func (p *matcher) close(i, j int) int {
+func (p *matcher) closeCapture(i, j int) int {
 	for n := p.count - 1; n >= 0; n-- {
 		if c := &p.captures[n]; c.length == unclosed {
 			c.length = i - c.from
@@ -124,7 +124,7 @@ func (p *matcher) close(i, j int) int {
 	return -1
 }
 
-func (p *matcher) balanced(i int, pair string) int {
+func (p *matcher) matchBalanced(i int, pair string) int {
 	if len(pair) < 2 {
 		p.fail("unbalanced pattern")
 	}
@@ -133,7 +133,7 @@ func (p *matcher) balanced(i int, pair string) int {
 	}
 	open := 1
 	for i++; i < len(p.s); i++ {
-		switch p.spend(1); p.s[i] {
+		switch p.spendSteps(1); p.s[i] {
 		case pair[1]:
 			if open--; open == 0 {
 				return i + 1
@@ -145,9 +145,9 @@ func (p *matcher) balanced(i int, pair string) int {
 	return -1
 }
 
-// frontier implements the %f pattern item. It matches the position between a byte that is not in
+// matchFrontier implements the %f pattern item. It matches the position between a byte that is not in
 // the set at pattern[j] and a byte that is.
-func (p *matcher) frontier(i, j int) (_, end int) {
+func (p *matcher) matchFrontier(i, j int) (_, end int) {
 	if !strings.HasPrefix(p.pattern[j:], "[") {
 		p.fail("missing '[' after '%%f' in pattern")
 	}
@@ -171,7 +171,7 @@ func (p *matcher) matchBackReference(i, n int) int {
 		p.fail("invalid capture index")
 	}
 	c := p.captures[n]
-	if p.spend(max(c.length, 0) >> 4); c.length < 0 || !strings.HasPrefix(p.s[i:], p.s[c.from:c.from+c.length]) {
+	if p.spendSteps(max(c.length, 0) >> 4); c.length < 0 || !strings.HasPrefix(p.s[i:], p.s[c.from:c.from+c.length]) {
 		return -1
 	}
 	return i + c.length
@@ -190,7 +190,7 @@ func (p *matcher) classEnd(j int) int {
 			j++
 		}
 		for first := j; j < len(p.pattern); j++ {
-			if p.spend(1); p.pattern[j] == '%' {
+			if p.spendSteps(1); p.pattern[j] == '%' {
 				j++
 			} else if p.pattern[j] == ']' && j > first {
 				return j + 1
@@ -201,9 +201,9 @@ func (p *matcher) classEnd(j int) int {
 	return j + 1
 }
 
-// fits reports whether s[i] is in the class pattern[j:end].
-func (p *matcher) fits(i, j, end int) bool {
-	if p.spend(end - j); i >= len(p.s) {
+// matchesClass reports whether s[i] is in the class pattern[j:end].
+func (p *matcher) matchesClass(i, j, end int) bool {
+	if p.spendSteps(end - j); i >= len(p.s) {
 		return false
 	}
 	switch b := p.s[i]; p.pattern[j] {
@@ -270,11 +270,11 @@ func inClass(b, class byte) bool {
 	return in == (class >= 'a')
 }
 
-// capture returns capture n. If the pattern has no captures, capture 0 is the whole match,
+// captureValue returns capture n. If the pattern has no captures, capture 0 is the whole match,
 // s[from:end].
-func (p *matcher) capture(n, from, end int) value {
+func (p *matcher) captureValue(n, from, end int) value {
 	if n == 0 && p.count == 0 {
-		return p.part(p.s[from:end])
+		return p.copySubstring(p.s[from:end])
 	}
 	if n >= p.count {
 		p.fail("invalid capture index")
@@ -284,13 +284,13 @@ func (p *matcher) capture(n, from, end int) value {
 	case unclosed:
 		p.fail("unfinished capture")
 	case placeOnly:
-		return integer(c.from + 1)
+		return integerValue(c.from + 1)
 	}
-	return p.part(p.s[c.from : c.from+c.length])
+	return p.copySubstring(p.s[c.from : c.from+c.length])
 }
 
 func (p *matcher) pushCaptures(from, end int) {
 	for n := range max(p.count, 1) {
-		p.push(p.capture(n, from, end))
+		p.push(p.captureValue(n, from, end))
 	}
 }

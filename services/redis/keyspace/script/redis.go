@@ -16,40 +16,40 @@ func redisLibrary() fields {
 		"REPL_NONE": 0.0, "REPL_AOF": 1.0, "REPL_SLAVE": 2.0, "REPL_REPLICA": 2.0, "REPL_ALL": 3.0,
 		"call": redisCall, "error_reply": errorTable, "status_reply": statusTable, "sha1hex": redisSHA1,
 		"log": redisLog, "setresp": setResp, "set_repl": setRepl,
-		"pcall":              func(c call) { v, _ := c.command(); c.push(v) },
+		"pcall":              func(c call) { v, _ := c.runRedisCommand(); c.push(v) },
 		"replicate_commands": func(c call) { c.push(true) },
 		"breakpoint":         func(c call) { c.push(false) },
 		"debug":              func(call) {},
-		"acl_check_cmd":      func(c call) { c.refuse("redis.acl_check_cmd() is not supported") },
+		"acl_check_cmd":      func(c call) { c.throwRedisError("redis.acl_check_cmd() is not supported") },
 	}
 }
 
-// refuse raises an error in the form that a failed Redis command has.
-func (c call) refuse(text string) { c.throw(c.record("err", "ERR "+text), 0) }
+// throwRedisError raises an error in the form that a failed Redis command has.
+func (c call) throwRedisError(text string) { c.throw(c.newSingleFieldTable("err", "ERR "+text), 0) }
 
 func redisCall(c call) {
-	v, ok := c.command()
+	v, ok := c.runRedisCommand()
 	if !ok {
 		c.throw(v, 0)
 	}
 	c.push(v)
 }
 
-// command executes the Redis command in the arguments and returns its reply. ok is false for an
+// runRedisCommand executes the Redis command in the arguments and returns its reply. ok is false for an
 // error reply.
-func (c call) command() (v value, ok bool) {
+func (c call) runRedisCommand() (v value, ok bool) {
 	args, refusal := c.commandArgs()
 	if refusal != "" {
-		return c.record("err", refusal), false
+		return c.newSingleFieldTable("err", refusal), false
 	}
 	w := c.w
 	at, v3 := len(w.Buf), w.V3
 	w.V3 = c.v3
 	goesOn := c.do(args)
 	if w.V3 = v3; !goesOn {
-		c.end(ErrStopped)
+		c.abortScript(ErrStopped)
 	}
-	c.refuel() // a command can take any amount of time, so check the clock
+	c.checkLimits() // a command can take any amount of time, so check the clock
 	reply := w.Buf[at:]
 	v, _ = c.fromReply(reply)
 	w.Buf = w.Buf[:at]
@@ -100,24 +100,24 @@ func (m *machine) fromReply(b []byte) (v value, rest []byte) {
 	case '$':
 		return m.newString(t.Text), rest
 	case ':':
-		return number(float64(t.N)), rest
+		return numberValue(float64(t.N)), rest
 	case '+':
-		return m.record("ok", m.newString(t.Text)), rest
+		return m.newSingleFieldTable("ok", m.newString(t.Text)), rest
 	case '-', '!':
-		e := m.record("err", m.newString(t.Text))
+		e := m.newSingleFieldTable("err", m.newString(t.Text))
 		e.set("ignore_error_stats_update", true)
 		return e, rest
 	case '#':
 		return string(t.Text) == "t", rest
 	case ',':
 		f, _ := strconv.ParseFloat(string(t.Text), 64)
-		return m.record("double", f), rest
+		return m.newSingleFieldTable("double", f), rest
 	case '(':
-		return m.record("big_number", m.newString(t.Text)), rest
+		return m.newSingleFieldTable("big_number", m.newString(t.Text)), rest
 	case '=':
-		text := m.record("string", m.newString(t.Text[4:]))
+		text := m.newSingleFieldTable("string", m.newString(t.Text[4:]))
 		text.set("format", string(t.Text[:3]))
-		return m.record("verbatim_string", text), rest
+		return m.newSingleFieldTable("verbatim_string", text), rest
 	case '%', '~':
 		return m.fromUnordered(t, rest)
 	case '_':
@@ -144,23 +144,23 @@ func (m *machine) fromUnordered(t resp.Token, rest []byte) (value, []byte) {
 		if key, rest = m.fromReply(rest); t.Kind == '%' {
 			v, rest = m.fromReply(rest)
 		}
-		m.charge(all.set(key, v))
+		m.chargeMemory(all.set(key, v))
 	}
-	return m.record(kind, all), rest
+	return m.newSingleFieldTable(kind, all), rest
 }
 
-// reply writes a script's return value as a reply.
-func (m *machine) reply(v value, nesting int) {
+// writeReply writes a script's return value as a reply.
+func (m *machine) writeReply(v value, nesting int) {
 	w := m.w
-	if m.spend(4); w.Full() {
+	if m.spendSteps(4); w.Full() {
 		return
 	}
 	switch x := v.(type) {
 	case string:
-		m.touch(v)
+		m.spendOnValue(v)
 		w.String(x)
 	case float64:
-		w.Int(truncate(x))
+		w.Int(truncateToInt(x))
 	case bool:
 		if m.v3 {
 			w.Bool(x)
@@ -187,7 +187,7 @@ func (m *machine) replyArray(t *table, nesting int) {
 	}
 	m.w.Array(n)
 	for i := range n {
-		m.reply(t.at(i+1), nesting+1)
+		m.writeReply(t.at(i+1), nesting+1)
 	}
 }
 
@@ -216,7 +216,7 @@ func (m *machine) replyLine(t *table) bool {
 	} else {
 		return false
 	}
-	m.refuel()
+	m.checkLimits()
 	return true
 }
 
@@ -229,20 +229,20 @@ func (m *machine) replyUnordered(t *table, nesting int) bool {
 			return false
 		}
 	}
-	if n := m.count(all); isMap {
+	if n := m.countPairs(all); isMap {
 		m.w.Map(n)
 	} else {
 		m.w.Set(n)
 	}
 	for key, v := range m.pairs(all) {
-		if m.reply(key, nesting+1); isMap {
-			m.reply(v, nesting+1)
+		if m.writeReply(key, nesting+1); isMap {
+			m.writeReply(v, nesting+1)
 		}
 	}
 	return true
 }
 
-func (m *machine) count(t *table) (n int) {
+func (m *machine) countPairs(t *table) (n int) {
 	for range m.pairs(t) {
 		n++
 	}
@@ -259,24 +259,24 @@ func errorTable(c call) {
 	if s = strings.TrimPrefix(untilZero(s), "-"); !strings.Contains(s, " ") {
 		s = "ERR " + s
 	}
-	c.push(c.record("err", c.part(strings.TrimRight(s, "\r\n"))))
-	c.touch(c.arg(0))
+	c.push(c.newSingleFieldTable("err", c.copySubstring(strings.TrimRight(s, "\r\n"))))
+	c.spendOnValue(c.arg(0))
 }
 
 func statusTable(c call) {
 	if _, ok := c.arg(0).(string); ok && len(c.args) == 1 {
-		c.push(c.record("ok", c.args[0]))
+		c.push(c.newSingleFieldTable("ok", c.args[0]))
 	} else {
-		c.push(c.record("err", errReplyArgs))
+		c.push(c.newSingleFieldTable("err", errReplyArgs))
 	}
 }
 
 func redisSHA1(c call) {
 	if len(c.args) != 1 {
-		c.refuse("wrong number of arguments")
+		c.throwRedisError("wrong number of arguments")
 	}
 	s, _ := asString(c.args[0])
-	c.spend(32 + len(s))
+	c.spendSteps(32 + len(s))
 	c.push(sha1hex([]byte(s)))
 }
 
@@ -284,20 +284,20 @@ func redisSHA1(c call) {
 func redisLog(c call) {
 	switch level, ok := c.asNumber(c.arg(0)); {
 	case len(c.args) < 2:
-		c.refuse("redis.log() requires two arguments or more.")
+		c.throwRedisError("redis.log() requires two arguments or more.")
 	case !ok:
-		c.refuse("First argument must be a number (log level).")
+		c.throwRedisError("First argument must be a number (log level).")
 	case level <= -1 || level >= 4:
-		c.refuse("Invalid debug level.")
+		c.throwRedisError("Invalid debug level.")
 	}
 }
 
 func setResp(c call) {
 	switch version, _ := c.asNumber(c.arg(0)); {
 	case len(c.args) != 1:
-		c.refuse("redis.setresp() requires one argument.")
+		c.throwRedisError("redis.setresp() requires one argument.")
 	case version != 2 && version != 3:
-		c.refuse("RESP version must be 2 or 3.")
+		c.throwRedisError("RESP version must be 2 or 3.")
 	default:
 		c.v3 = version == 3
 	}
@@ -306,8 +306,8 @@ func setResp(c call) {
 // setRepl only validates its argument, because every write is replicated.
 func setRepl(c call) {
 	if flags, _ := c.asNumber(c.arg(0)); len(c.args) != 1 {
-		c.refuse("redis.set_repl() requires two arguments.")
-	} else if truncate(flags)&^3 != 0 {
-		c.refuse("Invalid replication flags. Use REPL_AOF, REPL_REPLICA, REPL_ALL or REPL_NONE.")
+		c.throwRedisError("redis.set_repl() requires two arguments.")
+	} else if truncateToInt(flags)&^3 != 0 {
+		c.throwRedisError("Invalid replication flags. Use REPL_AOF, REPL_REPLICA, REPL_ALL or REPL_NONE.")
 	}
 }

@@ -70,7 +70,7 @@ func Compile(body []byte) (*Program, error) {
 		return p, nil
 	}
 	p = new(Program)
-	text, err := p.shebang(body)
+	text, err := p.parseShebang(body)
 	if err != nil {
 		return nil, err
 	}
@@ -78,11 +78,11 @@ func Compile(body []byte) (*Program, error) {
 		return nil, errors.New("ERR Error compiling script (new function): " + err.Error())
 	}
 	p.sha = sha1hex(body)
-	keep(string(body), p)
+	cacheProgram(string(body), p)
 	return p, nil
 }
 
-func keep(body string, p *Program) {
+func cacheProgram(body string, p *Program) {
 	cache.Lock()
 	defer cache.Unlock()
 	if cache.programs[body] != nil {
@@ -104,9 +104,9 @@ func sha1hex(b []byte) string {
 	return hex.EncodeToString(sum[:])
 }
 
-// shebang parses a first line that starts with #!, and returns the rest of the script with its line
+// parseShebang parses a first line that starts with #!, and returns the rest of the script with its line
 // numbers preserved.
-func (p *Program) shebang(body []byte) ([]byte, error) {
+func (p *Program) parseShebang(body []byte) ([]byte, error) {
 	if !bytes.HasPrefix(body, []byte("#!")) {
 		return body, nil
 	}
@@ -162,7 +162,7 @@ func (p *Program) Run(w *resp.Writer, do Do, afford AllowMemory, keys, argv [][]
 
 func (p *Program) run(w *resp.Writer, do Do, keys, argv [][]byte, l limits) (err error) {
 	m := machines.Get().(*machine)
-	m.begin(w, do, l)
+	m.beginScript(w, do, l)
 	defer func() {
 		if r := recover(); m.ended != nil {
 			err = m.ended
@@ -172,12 +172,12 @@ func (p *Program) run(w *resp.Writer, do Do, keys, argv [][]byte, l limits) (err
 		m.reset()
 		machines.Put(m)
 	}()
-	m.keys, m.argv = m.strings(keys), m.strings(argv)
+	m.keys, m.argv = m.newStringTable(keys), m.newStringTable(argv)
 	m.push(p.main)
-	if e := m.protect(0); e != nil {
+	if e := m.callProtected(0); e != nil {
 		w.Error(fmt.Sprintf("%s script: %s, on @user_script:%d.", errorReply(e.value), p.sha, e.line))
 	} else {
-		m.reply(m.result(0), 0)
+		m.writeReply(m.popResult(0), 0)
 	}
 	return nil
 }
@@ -186,7 +186,7 @@ func (p *Program) run(w *resp.Writer, do Do, keys, argv [][]byte, l limits) (err
 func errorReply(v value) string {
 	t, ok := v.(*table)
 	if !ok {
-		return "ERR " + untilZero(describe(v))
+		return "ERR " + untilZero(rawToString(v))
 	}
 	if text, ok := asString(t.get("err")); ok {
 		return untilZero(text)

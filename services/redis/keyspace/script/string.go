@@ -12,20 +12,20 @@ func stringLibrary() fields {
 		"gmatch": gmatch, "gfind": gmatch, "gsub": gsub,
 		"find":  func(c call) { find(c, true) },
 		"match": func(c call) { find(c, false) },
-		"len":   func(c call) { c.push(integer(len(c.peek(0)))) },
+		"len":   func(c call) { c.push(integerValue(len(c.peekStringArg(0)))) },
 		"lower": func(c call) { changeCase(c, 'A') },
 		"upper": func(c call) { changeCase(c, 'a') },
 		"dump":  func(c call) { c.fail("'dump' is not supported") },
 		"reverse": func(c call) {
-			b := c.add(nil, c.text(0))
+			b := c.appendCharged(nil, c.stringArg(0))
 			slices.Reverse(b)
 			c.push(string(b))
 		},
 	}
 }
 
-// position converts a position that may be negative (relative to the end) to a 1-based position.
-func position(i int, s string) int {
+// absolutePosition converts a position that may be negative (relative to the end) to a 1-based position.
+func absolutePosition(i int, s string) int {
 	if i < 0 {
 		return max(i+len(s)+1, 0)
 	}
@@ -33,46 +33,48 @@ func position(i int, s string) int {
 }
 
 func substring(s string, first, last int) string {
-	first, last = max(position(first, s), 1), min(position(last, s), len(s))
+	first, last = max(absolutePosition(first, s), 1), min(absolutePosition(last, s), len(s))
 	if first > last {
 		return ""
 	}
 	return s[first-1 : last]
 }
 
-func stringSub(c call) { c.push(c.part(substring(c.peek(0), c.integer(1), c.integerOr(2, -1)))) }
+func stringSub(c call) {
+	c.push(c.copySubstring(substring(c.peekStringArg(0), c.integerArg(1), c.integerOr(2, -1))))
+}
 
 func stringByte(c call) {
 	first := c.integerOr(1, 1)
-	s := substring(c.peek(0), first, c.integerOr(2, first))
+	s := substring(c.peekStringArg(0), first, c.integerOr(2, first))
 	if len(s) > maxResults {
 		c.fail("stack overflow (string slice too long)")
 	}
-	c.spend(len(s))
+	c.spendSteps(len(s))
 	for i := range len(s) {
-		c.push(integer(int(s[i])))
+		c.push(integerValue(int(s[i])))
 	}
 }
 
 func stringChar(c call) {
 	b := make([]byte, len(c.args))
 	for i := range b {
-		n := c.integer(i)
-		c.check(n >= 0 && n < 256, i, "invalid value")
+		n := c.integerArg(i)
+		c.checkArg(n >= 0 && n < 256, i, "invalid value")
 		b[i] = byte(n)
 	}
 	c.push(c.newString(b))
 }
 
 func stringRep(c call) {
-	s, n := c.text(0), min(max(c.integer(1), 0), c.memory)
-	c.grow(0, len(s)*n)
+	s, n := c.stringArg(0), min(max(c.integerArg(1), 0), c.memory)
+	c.chargeGrowth(0, len(s)*n)
 	c.push(strings.Repeat(s, n))
 }
 
 // changeCase flips the case of the 26 ASCII letters starting at from, which is 'a' or 'A'.
 func changeCase(c call, from byte) {
-	b := c.add(nil, c.text(0))
+	b := c.appendCharged(nil, c.stringArg(0))
 	for i := range b {
 		if b[i]-from < 26 {
 			b[i] ^= 'a' - 'A'
@@ -85,24 +87,24 @@ func isDigit(b byte) bool { return b-'0' < 10 }
 
 func format(c call) {
 	var buf []byte
-	rest := c.text(0)
+	rest := c.stringArg(0)
 	for i := 1; ; {
 		before, behind, found := strings.Cut(rest, "%")
-		if buf = c.add(buf, before); !found {
+		if buf = c.appendCharged(buf, before); !found {
 			break
 		}
 		if strings.HasPrefix(behind, "%") {
-			buf, rest = c.add(buf, "%"), behind[1:]
+			buf, rest = c.appendCharged(buf, "%"), behind[1:]
 			continue
 		}
-		c.check(i < len(c.args), i, "no value")
+		c.checkArg(i < len(c.args), i, "no value")
 		var d directive
-		d, rest = c.directive(behind)
-		c.spend(16)
+		d, rest = c.parseDirective(behind)
+		c.spendSteps(16)
 		if d.verb == 'q' {
-			buf = c.quote(buf, c.text(i))
+			buf = c.appendQuoted(buf, c.stringArg(i))
 		} else {
-			buf = c.add(buf, d.format(c, i))
+			buf = c.appendCharged(buf, d.format(c, i))
 		}
 		i++
 	}
@@ -116,7 +118,7 @@ type directive struct {
 	verb             byte
 }
 
-func (c call) directive(s string) (d directive, rest string) {
+func (c call) parseDirective(s string) (d directive, rest string) {
 	rest = strings.TrimLeft(s, "-+ #0")
 	if d.flags, d.precision = s[:len(s)-len(rest)], -1; len(d.flags) > 5 {
 		c.fail("invalid format (repeated flags)")
@@ -146,25 +148,25 @@ var withoutSigns = strings.NewReplacer("+", "", " ", "")
 func (d directive) format(c call, i int) string {
 	switch d.verb {
 	case 'd', 'i':
-		return d.print('d', truncate(c.number(i)))
+		return d.print('d', truncateToInt(c.numberArg(i)))
 	case 'u', 'o', 'x', 'X':
 		if d.flags = withoutSigns.Replace(d.flags); d.verb == 'u' {
 			d.verb = 'd'
 		}
-		return d.print(d.verb, unsigned(c.number(i)))
+		return d.print(d.verb, truncateToUint(c.numberArg(i)))
 	case 'c':
-		return untilZero(d.pad(string([]byte{byte(c.integer(i))})))
+		return untilZero(d.pad(string([]byte{byte(c.integerArg(i))})))
 	case 'e', 'E', 'f', 'g', 'G':
-		f := c.number(i)
-		if !finite(f) {
-			return d.pad(describe(f))
+		f := c.numberArg(i)
+		if !isFinite(f) {
+			return d.pad(rawToString(f))
 		}
 		if d.precision < 0 {
 			d.precision = 6
 		}
 		return d.print(d.verb, f)
 	case 's':
-		s := c.text(i)
+		s := c.stringArg(i)
 		if d.precision >= 0 {
 			s = s[:min(len(s), d.precision)]
 		}
@@ -193,18 +195,18 @@ func (d directive) pad(s string) string {
 	return fill + s
 }
 
-func (c call) quote(buf []byte, s string) []byte {
+func (c call) appendQuoted(buf []byte, s string) []byte {
 	buf = append(buf, '"')
 	for i := range len(s) {
-		switch c.spend(1); s[i] {
+		switch c.spendSteps(1); s[i] {
 		case '"', '\\', '\n':
-			buf = c.add(append(buf, '\\'), s[i:i+1])
+			buf = c.appendCharged(append(buf, '\\'), s[i:i+1])
 		case '\r':
-			buf = c.add(buf, `\r`)
+			buf = c.appendCharged(buf, `\r`)
 		case 0:
-			buf = c.add(buf, `\000`)
+			buf = c.appendCharged(buf, `\000`)
 		default:
-			buf = c.add(buf, s[i:i+1])
+			buf = c.appendCharged(buf, s[i:i+1])
 		}
 	}
 	return append(buf, '"')
@@ -212,11 +214,11 @@ func (c call) quote(buf []byte, s string) []byte {
 
 // find implements string.find, or string.match if places is false.
 func find(c call, places bool) {
-	s, pattern := c.peek(0), c.text(1)
-	from := min(max(position(c.integerOr(2, 1), s)-1, 0), len(s))
+	s, pattern := c.peekStringArg(0), c.stringArg(1)
+	from := min(max(absolutePosition(c.integerOr(2, 1), s)-1, 0), len(s))
 	if places && (truthy(c.arg(3)) || !strings.ContainsAny(pattern, "^$*+?.([%-")) {
-		if i := c.search(s, pattern, from); i >= 0 {
-			c.pushAll(integer(i+1), integer(i+len(pattern)))
+		if i := c.findSubstring(s, pattern, from); i >= 0 {
+			c.pushAll(integerValue(i+1), integerValue(i+len(pattern)))
 		} else {
 			c.push(nil)
 		}
@@ -227,7 +229,7 @@ func find(c call, places bool) {
 	for ; from <= len(s); from++ {
 		if end := p.matchAt(from); end >= 0 {
 			if places {
-				c.pushAll(integer(from+1), integer(end))
+				c.pushAll(integerValue(from+1), integerValue(end))
 			}
 			if !places || p.count > 0 {
 				p.pushCaptures(from, end)
@@ -240,16 +242,16 @@ func find(c call, places bool) {
 	c.push(nil)
 }
 
-// search is strings.Index starting at from, with step accounting, because on long strings the cost
+// findSubstring is strings.Index starting at from, with step accounting, because on long strings the cost
 // can reach the product of their lengths.
-func (m *machine) search(s, wanted string, from int) int {
+func (m *machine) findSubstring(s, wanted string, from int) int {
 	for head := wanted[:min(len(wanted), 32)]; ; from++ {
 		i := strings.Index(s[from:], head)
 		if i < 0 {
-			m.spend(len(s) - from)
+			m.spendSteps(len(s) - from)
 			return -1
 		}
-		m.spend(1 + i + len(wanted)>>4)
+		m.spendSteps(1 + i + len(wanted)>>4)
 		if from += i; strings.HasPrefix(s[from:], wanted) {
 			return from
 		}
@@ -257,8 +259,8 @@ func (m *machine) search(s, wanted string, from int) int {
 }
 
 func gmatch(c call) {
-	s, pattern, from := c.peek(0), c.peek(1), 0
-	c.charge(2 * functionSize)
+	s, pattern, from := c.peekStringArg(0), c.peekStringArg(1), 0
+	c.chargeMemory(2 * functionSize)
 	c.push(&function{name: "gmatch", cells: []*cell{{s}, {pattern}}, native: func(c call) {
 		p := matcher{machine: c.machine, s: s, pattern: pattern}
 		for ; from <= len(s); from++ {
@@ -272,22 +274,22 @@ func gmatch(c call) {
 }
 
 func gsub(c call) {
-	s := c.peek(0)
-	pattern, anchored := strings.CutPrefix(c.peek(1), "^")
+	s := c.peekStringArg(0)
+	pattern, anchored := strings.CutPrefix(c.peekStringArg(1), "^")
 	kind := typeName(c.arg(2))
-	c.check(isText(c.arg(2)) || kind == "table" || kind == "function", 2, "string/function/table expected")
+	c.checkArg(isText(c.arg(2)) || kind == "table" || kind == "function", 2, "string/function/table expected")
 	p := matcher{machine: c.machine, s: s, pattern: pattern}
 	var buf []byte
 	from, count := 0, 0
 	for most := c.integerOr(3, len(s)+1); count < most; {
 		end := p.matchAt(from)
 		if end >= 0 {
-			buf, count = p.replace(buf, from, end, c.args[2]), count+1
+			buf, count = p.appendReplacement(buf, from, end, c.args[2]), count+1
 		}
 		if end > from {
 			from = end
 		} else if from < len(s) {
-			buf, from = c.add(buf, s[from:from+1]), from+1
+			buf, from = c.appendCharged(buf, s[from:from+1]), from+1
 		} else {
 			break
 		}
@@ -295,24 +297,24 @@ func gsub(c call) {
 			break
 		}
 	}
-	c.pushAll(string(c.add(buf, s[from:])), integer(count))
+	c.pushAll(string(c.appendCharged(buf, s[from:])), integerValue(count))
 }
 
-// replace appends gsub's replacement for a match.
-func (p *matcher) replace(buf []byte, from, end int, with value) []byte {
+// appendReplacement appends gsub's replacement for a match.
+func (p *matcher) appendReplacement(buf []byte, from, end int, with value) []byte {
 	if text, ok := asString(with); ok {
-		return p.expand(buf, from, end, text)
+		return p.expandCaptures(buf, from, end, text)
 	}
 	var v value
 	p.held += cap(buf)
 	if _, ok := with.(*table); ok {
-		v = p.index(with, p.capture(0, from, end), &site{})
+		v = p.indexValue(with, p.captureValue(0, from, end), &site{})
 	} else {
 		at := len(p.stack)
 		p.push(with)
 		p.pushCaptures(from, end)
 		p.call(at, &site{})
-		v = p.result(at)
+		v = p.popResult(at)
 	}
 	p.held -= cap(buf)
 	text, ok := asString(v)
@@ -321,25 +323,25 @@ func (p *matcher) replace(buf []byte, from, end int, with value) []byte {
 	} else if !ok {
 		p.fail("invalid replacement value (a %s)", typeName(v))
 	}
-	return p.add(buf, text)
+	return p.appendCharged(buf, text)
 }
 
-// expand appends a replacement string, substituting captures for %1, %2 and so on.
-func (p *matcher) expand(buf []byte, from, end int, text string) []byte {
+// expandCaptures appends a replacement string, substituting captures for %1, %2 and so on.
+func (p *matcher) expandCaptures(buf []byte, from, end int, text string) []byte {
 	for {
 		before, behind, found := strings.Cut(text, "%")
-		p.spend(2)
-		switch buf = p.add(buf, before); {
+		p.spendSteps(2)
+		switch buf = p.appendCharged(buf, before); {
 		case !found:
 			return buf
 		case behind == "":
-			return p.add(buf, "\x00")
+			return p.appendCharged(buf, "\x00")
 		case behind[0] == '0':
-			buf = p.add(buf, p.s[from:end])
+			buf = p.appendCharged(buf, p.s[from:end])
 		case isDigit(behind[0]):
-			buf = p.add(buf, describe(p.capture(int(behind[0]-'1'), from, end)))
+			buf = p.appendCharged(buf, rawToString(p.captureValue(int(behind[0]-'1'), from, end)))
 		default:
-			buf = p.add(buf, behind[:1])
+			buf = p.appendCharged(buf, behind[:1])
 		}
 		text = behind[1:]
 	}

@@ -20,18 +20,18 @@ type entry struct{ key, v value }
 const fewEntries = 8
 
 func (m *machine) newTable(items int) *table {
-	m.charge(tableSize + items*slotSize)
+	m.chargeMemory(tableSize + items*slotSize)
 	return &table{array: make([]value, 0, items)}
 }
 
-// record returns a table with one field.
-func (m *machine) record(key, v value) *table {
-	m.charge(tableSize + entrySize)
+// newSingleFieldTable returns a table with one field.
+func (m *machine) newSingleFieldTable(key, v value) *table {
+	m.chargeMemory(tableSize + entrySize)
 	return &table{entries: []entry{{key, v}}}
 }
 
-// place returns the index of key in an array part of length n, or -1 if it is not in that range.
-func place(key value, n int) int {
+// arrayIndex returns the index of key in an array part of length n, or -1 if it is not in that range.
+func arrayIndex(key value, n int) int {
 	if f, ok := key.(float64); ok && f >= 1 && f <= float64(n) && f == float64(int(f)) {
 		return int(f) - 1
 	}
@@ -54,7 +54,7 @@ func (t *table) find(key value) int {
 }
 
 func (t *table) get(key value) value {
-	if i := place(key, len(t.array)); i >= 0 {
+	if i := arrayIndex(key, len(t.array)); i >= 0 {
 		return t.array[i]
 	}
 	if i := t.find(key); i >= 0 {
@@ -70,16 +70,16 @@ func (t *table) at(i int) value {
 	case len(t.entries) == 0:
 		return nil
 	}
-	return t.get(integer(i))
+	return t.get(integerValue(i))
 }
 
 // set stores a value and returns the number of bytes by which the table grew. The key must not be
 // nil or NaN.
 func (t *table) set(key, v value) int {
-	switch i := place(key, len(t.array)+1); {
+	switch i := arrayIndex(key, len(t.array)+1); {
 	case i == len(t.array) && v != nil:
 		t.array = append(t.array, v)
-		return slotSize + t.absorb()
+		return slotSize + t.moveEntriesToArray()
 	case i >= 0 && i < len(t.array):
 		t.array[i] = v
 		return 0
@@ -121,10 +121,10 @@ func (t *table) add(e entry) {
 	}
 }
 
-// absorb moves entries whose keys directly follow the array part into the array.
-func (t *table) absorb() (grown int) {
+// moveEntriesToArray moves entries whose keys directly follow the array part into the array.
+func (t *table) moveEntriesToArray() (grown int) {
 	for len(t.entries) > t.gone {
-		i := t.find(integer(len(t.array) + 1))
+		i := t.find(integerValue(len(t.array) + 1))
 		if i < 0 || t.entries[i].v == nil {
 			break
 		}
@@ -152,16 +152,16 @@ func (t *table) length() int {
 	return low
 }
 
-// next returns the first pair at or after position, and the position that follows it. The key is
+// pairFrom returns the first pair at or after position, and the position that follows it. The key is
 // nil at the end.
-func (m *machine) next(t *table, position int) (key, v value, behind int) {
+func (m *machine) pairFrom(t *table, position int) (key, v value, behind int) {
 	for ; position < len(t.array); position++ {
-		if m.spend(1); t.array[position] != nil {
-			return integer(position + 1), t.array[position], position + 1
+		if m.spendSteps(1); t.array[position] != nil {
+			return integerValue(position + 1), t.array[position], position + 1
 		}
 	}
 	for ; position < len(t.array)+len(t.entries); position++ {
-		m.spend(1)
+		m.spendSteps(1)
 		if e := t.entries[position-len(t.array)]; e.v != nil {
 			return e.key, e.v, position + 1
 		}
@@ -172,8 +172,8 @@ func (m *machine) next(t *table, position int) (key, v value, behind int) {
 // pairs yields the keys and values of a table.
 func (m *machine) pairs(t *table) func(yield func(key, v value) bool) {
 	return func(yield func(key, v value) bool) {
-		for key, v, at := m.next(t, 0); key != nil && yield(key, v); {
-			key, v, at = m.next(t, at)
+		for key, v, at := m.pairFrom(t, 0); key != nil && yield(key, v); {
+			key, v, at = m.pairFrom(t, at)
 		}
 	}
 }
@@ -190,6 +190,6 @@ func (m *machine) rawSet(t *table, key, v value, line int) {
 	} else if key == nil {
 		m.failAt(line, "table index is nil")
 	}
-	m.touch(key)
-	m.charge(t.set(key, v))
+	m.spendOnValue(key)
+	m.chargeMemory(t.set(key, v))
 }

@@ -4,36 +4,36 @@ func tableLibrary() fields {
 	return fields{
 		"concat": tableConcat, "insert": tableInsert, "remove": tableRemove, "sort": tableSort, "maxn": tableMaxN,
 		"foreach": tableForEach, "foreachi": tableForEachItem,
-		"getn": func(c call) { c.push(integer(c.table(0).length())) },
+		"getn": func(c call) { c.push(integerValue(c.tableArg(0).length())) },
 		"setn": func(c call) { c.fail("'setn' is obsolete") },
 	}
 }
 
 func tableConcat(c call) {
-	t, between := c.table(0), ""
+	t, between := c.tableArg(0), ""
 	if c.arg(1) != nil {
-		between = c.text(1)
+		between = c.stringArg(1)
 	}
 	var buf []byte
 	for i, last := c.integerOr(2, 1), c.integerOr(3, t.length()); i <= last; i++ {
 		s, ok := asString(t.at(i))
-		if c.spend(2); !ok {
+		if c.spendSteps(2); !ok {
 			c.fail("invalid value (%s) at index %d in table for 'concat'", typeName(t.at(i)), i)
 		}
-		if buf = c.add(buf, s); i < last {
-			buf = c.add(buf, between)
+		if buf = c.appendCharged(buf, s); i < last {
+			buf = c.appendCharged(buf, between)
 		}
 	}
 	c.push(string(buf))
 }
 
 func (c call) setItem(t *table, i int, v value) {
-	c.spend(1)
-	c.rawSet(t, integer(i), v, 0)
+	c.spendSteps(1)
+	c.rawSet(t, integerValue(i), v, 0)
 }
 
 func tableInsert(c call) {
-	t := c.table(0)
+	t := c.tableArg(0)
 	end := t.length() + 1
 	if len(c.args) == 2 {
 		c.setItem(t, end, c.args[1])
@@ -42,10 +42,10 @@ func tableInsert(c call) {
 	if len(c.args) != 3 {
 		c.fail("wrong number of arguments to 'insert'")
 	}
-	at := c.integer(1)
+	at := c.integerArg(1)
 	if at >= 1 && at < end {
 		c.setItem(t, end, t.at(end-1))
-		c.spend(copy(t.array[at:end], t.array[at-1:]) >> 2)
+		c.spendSteps(copy(t.array[at:end], t.array[at-1:]) >> 2)
 	} else {
 		for i := end; i > at; i-- {
 			c.setItem(t, i, t.at(i-1))
@@ -55,19 +55,19 @@ func tableInsert(c call) {
 }
 
 func tableRemove(c call) {
-	t := c.table(0) // frozen tables have no array part
+	t := c.tableArg(0) // frozen tables have no array part
 	end := t.length()
 	if at := c.integerOr(1, end); at >= 1 && at <= end {
 		c.push(t.array[at-1])
-		c.spend(copy(t.array[at-1:], t.array[at:end]) >> 2)
+		c.spendSteps(copy(t.array[at-1:], t.array[at:end]) >> 2)
 		t.array[end-1] = nil
 	}
 }
 
 func tableSort(c call) {
-	t, before := c.table(0), c.arg(1)
+	t, before := c.tableArg(0), c.arg(1)
 	_, ok := before.(*function)
-	c.expect(ok || before == nil, 1, "function")
+	c.checkArgType(ok || before == nil, 1, "function")
 	// Sort a copy, because the comparison function may modify the table.
 	n := t.length()
 	sorted := c.newTable(n)
@@ -96,10 +96,10 @@ func (s sorter) at(i int) value {
 }
 
 func (s sorter) precedes(i, j int) bool {
-	if s.spend(2); s.before == nil {
+	if s.spendSteps(2); s.before == nil {
 		return s.less(s.at(i), s.at(j), false, 0)
 	}
-	return truthy(s.apply(0, s.before, s.at(i), s.at(j)))
+	return truthy(s.callForValue(0, s.before, s.at(i), s.at(j)))
 }
 
 func (s sorter) swap(i, j int) { s.items[i], s.items[j] = s.items[j], s.items[i] }
@@ -160,7 +160,7 @@ func (s sorter) partition(low, high int) int {
 
 func tableMaxN(c call) {
 	most := 0.0
-	for key := range c.pairs(c.table(0)) {
+	for key := range c.pairs(c.tableArg(0)) {
 		if f, ok := key.(float64); ok {
 			most = max(most, f)
 		}
@@ -169,8 +169,8 @@ func tableMaxN(c call) {
 }
 
 func tableForEach(c call) {
-	for key, v := range c.pairs(c.table(0)) {
-		if result := c.apply(0, c.any(1), key, v); result != nil {
+	for key, v := range c.pairs(c.tableArg(0)) {
+		if result := c.callForValue(0, c.requiredArg(1), key, v); result != nil {
 			c.push(result)
 			return
 		}
@@ -178,9 +178,9 @@ func tableForEach(c call) {
 }
 
 func tableForEachItem(c call) {
-	t := c.table(0)
+	t := c.tableArg(0)
 	for i := range t.length() {
-		if result := c.apply(0, c.any(1), integer(i+1), t.at(i+1)); result != nil {
+		if result := c.callForValue(0, c.requiredArg(1), integerValue(i+1), t.at(i+1)); result != nil {
 			c.push(result)
 			return
 		}

@@ -58,44 +58,44 @@ var smallNumbers = func() (all [1024]value) {
 	return all
 }()
 
-func integer(i int) value {
+func integerValue(i int) value {
 	if uint(i) < uint(len(smallNumbers)) {
 		return smallNumbers[i]
 	}
 	return float64(i)
 }
 
-func number(f float64) value {
+func numberValue(f float64) value {
 	if f >= 1 && f < float64(len(smallNumbers)) && f == float64(int(f)) {
 		return smallNumbers[int(f)]
 	}
 	return f
 }
 
-// truncate converts f as C's cast does on amd64, so that replies do not depend on the processor.
-func truncate(f float64) int64 {
+// truncateToInt converts f as C's cast does on amd64, so that replies do not depend on the processor.
+func truncateToInt(f float64) int64 {
 	if f >= -(1<<63) && f < 1<<63 {
 		return int64(f)
 	}
 	return math.MinInt64
 }
 
-// unsigned converts f as C's cast to an unsigned 64-bit integer does.
-func unsigned(f float64) uint64 {
+// truncateToUint converts f as C's cast to an unsigned 64-bit integer does.
+func truncateToUint(f float64) uint64 {
 	if f >= 1<<63 && f < 1<<64 {
 		return uint64(f)
 	}
-	return uint64(truncate(f))
+	return uint64(truncateToInt(f))
 }
 
-func finite(f float64) bool { return !math.IsNaN(f) && !math.IsInf(f, 0) }
+func isFinite(f float64) bool { return !math.IsNaN(f) && !math.IsInf(f, 0) }
 
 // appendNumber formats f like C's %.*g.
 func appendNumber(dst []byte, f float64, digits int) []byte {
 	switch {
 	case digits >= 14 && f != 0 && math.Abs(f) < 1e14 && f == math.Trunc(f):
 		return strconv.AppendInt(dst, int64(f), 10)
-	case finite(f):
+	case isFinite(f):
 		return strconv.AppendFloat(dst, f, 'g', digits, 64)
 	case math.Signbit(f):
 		dst = append(dst, '-')
@@ -126,7 +126,7 @@ func (m *machine) asNumber(v value) (float64, bool) {
 	case float64:
 		return v, true
 	case string:
-		m.spend(len(v))
+		m.spendSteps(len(v))
 		return parseNumber(v)
 	}
 	return 0, false
@@ -143,8 +143,8 @@ func asString(v value) (string, bool) {
 	return "", false
 }
 
-// describe converts a value to a string as tostring does, but ignores metamethods.
-func describe(v value) string {
+// rawToString converts a value to a string as tostring does, but ignores metamethods.
+func rawToString(v value) string {
 	switch v := v.(type) {
 	case nil:
 		return "nil"
