@@ -28,14 +28,14 @@ func (w *Writer) Full() bool { return w.Limit != 0 && len(w.Buf) >= w.Limit }
 func (w *Writer) OK() { w.Buf = append(w.Buf, "+OK\r\n"...) }
 
 // Status writes a simple string.
-func (w *Writer) Status(s string) { w.line('+', s) }
+func (w *Writer) Status(s string) { w.writeLine('+', s) }
 
 // Error writes an error, whose first word is its code: "ERR syntax error".
-func (w *Writer) Error(s string) { w.line('-', s) }
+func (w *Writer) Error(s string) { w.writeLine('-', s) }
 
-// line writes a one-line reply. It replaces CR and LF with spaces, so that user input cannot end
+// writeLine writes a one-line reply. It replaces CR and LF with spaces, so that user input cannot end
 // the line.
-func (w *Writer) line(kind byte, s string) {
+func (w *Writer) writeLine(kind byte, s string) {
 	at := len(w.Buf) + 1
 	w.Buf = append(append(w.Buf, kind), s...)
 	for i, c := range w.Buf[at:] {
@@ -80,7 +80,7 @@ func (w *Writer) Bool(b bool) {
 	}
 }
 
-func bulk[S string | []byte](w *Writer, s S) {
+func writeBulk[S string | []byte](w *Writer, s S) {
 	if w.Limit != 0 && len(w.Buf)+len(s) >= w.Limit {
 		w.Limit, w.Left = -1, w.Left+len(s)+16
 		return
@@ -89,10 +89,10 @@ func bulk[S string | []byte](w *Writer, s S) {
 }
 
 // Bulk writes a binary-safe bulk string.
-func (w *Writer) Bulk(b []byte) { bulk(w, b) }
+func (w *Writer) Bulk(b []byte) { writeBulk(w, b) }
 
 // String writes s as a bulk string.
-func (w *Writer) String(s string) { bulk(w, s) }
+func (w *Writer) String(s string) { writeBulk(w, s) }
 
 // Verbatim writes a verbatim string. format has three letters, for example "txt".
 func (w *Writer) Verbatim(format, s string) {
@@ -131,12 +131,12 @@ func AppendDouble(dst []byte, f float64) []byte {
 }
 
 // Null writes a null bulk string.
-func (w *Writer) Null() { w.null("$-1\r\n") }
+func (w *Writer) Null() { w.writeNull("$-1\r\n") }
 
 // NullArray writes a null array.
-func (w *Writer) NullArray() { w.null("*-1\r\n") }
+func (w *Writer) NullArray() { w.writeNull("*-1\r\n") }
 
-func (w *Writer) null(v2 string) {
+func (w *Writer) writeNull(v2 string) {
 	if w.V3 {
 		v2 = "_\r\n"
 	}
@@ -147,15 +147,15 @@ func (w *Writer) null(v2 string) {
 func (w *Writer) Array(n int) { w.Buf = appendHead(w.Buf, '*', int64(n)) }
 
 // Map writes the header of a map of n pairs. In RESP2 the map is a flat array.
-func (w *Writer) Map(n int) { w.aggregate('%', n, 2*n) }
+func (w *Writer) Map(n int) { w.writeAggregateHeader('%', n, 2*n) }
 
 // Set begins an unordered set of n replies.
-func (w *Writer) Set(n int) { w.aggregate('~', n, n) }
+func (w *Writer) Set(n int) { w.writeAggregateHeader('~', n, n) }
 
 // Push begins an out-of-band push message of n elements.
-func (w *Writer) Push(n int) { w.aggregate('>', n, n) }
+func (w *Writer) Push(n int) { w.writeAggregateHeader('>', n, n) }
 
-func (w *Writer) aggregate(kind byte, n, v2 int) {
+func (w *Writer) writeAggregateHeader(kind byte, n, v2 int) {
 	if w.V3 {
 		w.Buf = appendHead(w.Buf, kind, int64(n))
 	} else {
