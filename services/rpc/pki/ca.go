@@ -49,7 +49,7 @@ func newAuthority(cluster string, key crypto.Signer, now time.Time) (*CA, error)
 		return nil, fmt.Errorf("cluster: %w", err)
 	}
 	t := &x509.Certificate{
-		SerialNumber:          serial(),
+		SerialNumber:          newSerialNumber(),
 		Subject:               pkix.Name{CommonName: "NodeDB cluster " + cluster, Organization: []string{organization}, OrganizationalUnit: []string{cluster}},
 		NotBefore:             now.Add(-skew),
 		NotAfter:              now.Add(CALifetime),
@@ -119,7 +119,7 @@ func (a *CA) Issue(id Identity, key crypto.PublicKey, names Names, lifetime time
 		usage = append(usage, x509.ExtKeyUsageServerAuth)
 	}
 	t := &x509.Certificate{
-		SerialNumber: serial(),
+		SerialNumber: newSerialNumber(),
 		// RFC 5280 limits these names to 64 characters. Only the URI identifies the process.
 		Subject:               pkix.Name{CommonName: id.Node, Organization: []string{organization}, OrganizationalUnit: []string{string(id.Role)}},
 		NotBefore:             now.Add(-skew),
@@ -159,7 +159,7 @@ func KeyID(key crypto.PublicKey) string {
 	return hex.EncodeToString(sum[:])
 }
 
-func serial() *big.Int {
+func newSerialNumber() *big.Int {
 	b := make([]byte, 16)
 	rand.Read(b)
 	b[0] &= 0x7f // positive, at most 20 bytes

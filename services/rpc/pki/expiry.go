@@ -30,8 +30,8 @@ func (k *Keyring) Watch(ctx context.Context, log *slog.Logger) error {
 	defer t.Stop()
 	for {
 		if h := k.current.Load(); h != nil {
-			k.warn(log, "process", h.Leaf, h.Leaf.NotAfter.Sub(h.Leaf.NotBefore)/6)
-			k.warn(log, "authority", h.first, authorityWarning)
+			k.warnIfExpiring(log, "process", h.Leaf, h.Leaf.NotAfter.Sub(h.Leaf.NotBefore)/6)
+			k.warnIfExpiring(log, "authority", h.first, authorityWarning)
 		}
 		select {
 		case <-t.C:
@@ -41,7 +41,7 @@ func (k *Keyring) Watch(ctx context.Context, log *slog.Logger) error {
 	}
 }
 
-func (k *Keyring) warn(log *slog.Logger, which string, cert *x509.Certificate, ahead time.Duration) {
+func (k *Keyring) warnIfExpiring(log *slog.Logger, which string, cert *x509.Certificate, ahead time.Duration) {
 	if left := cert.NotAfter.Sub(k.now()); left < ahead {
 		log.Warn("a certificate expires soon: see docs/operate/certificates.md",
 			"certificate", which, "subject", cert.Subject.CommonName, "end", cert.NotAfter, "left", left.Round(time.Minute))

@@ -359,7 +359,7 @@ var ErrExists = errors.New("there are certificates already")
 // exists, InitFiles changes nothing and returns ErrExists.
 func InitFiles(dir, cluster string, names Names, now time.Time) error {
 	for _, name := range []string{CACertFile, CAKeyFile, TokenFile, NamesFile, AdminCertFile, AdminKeyFile} {
-		if there, err := exists(filepath.Join(dir, name)); err != nil {
+		if there, err := fileExists(filepath.Join(dir, name)); err != nil {
 			return err
 		} else if there {
 			return fmt.Errorf("%s in %s: %w", name, dir, ErrExists)
@@ -371,14 +371,14 @@ func InitFiles(dir, cluster string, names Names, now time.Time) error {
 // EnsureFiles is an idempotent InitFiles that also completes an interrupted run. It reports whether
 // it wrote anything.
 func EnsureFiles(dir, cluster string, names Names, now time.Time) (bool, error) {
-	there, err := exists(filepath.Join(dir, CACertFile)) // this file is written last
+	there, err := fileExists(filepath.Join(dir, CACertFile)) // this file is written last
 	if there || err != nil {
 		return false, err
 	}
 	return true, writeFiles(dir, cluster, names, now)
 }
 
-func exists(path string) (bool, error) {
+func fileExists(path string) (bool, error) {
 	_, err := os.Lstat(path)
 	if errors.Is(err, fs.ErrNotExist) {
 		return false, nil

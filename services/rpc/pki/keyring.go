@@ -153,12 +153,12 @@ func (k *Keyring) Server(o ServerOptions) *tls.Config {
 			if o.NoCertificate && len(s.PeerCertificates) == 0 {
 				return nil
 			}
-			return h.verify(s, o.Expect, x509.ExtKeyUsageClientAuth, k.now())
+			return h.verifyExpectedPeer(s, o.Expect, x509.ExtKeyUsageClientAuth, k.now())
 		}
 		return c, nil
 	}
 	// Some servers check that a certificate is configured before they listen.
-	outer.GetCertificate = func(*tls.ClientHelloInfo) (*tls.Certificate, error) { return k.chain() }
+	outer.GetCertificate = func(*tls.ClientHelloInfo) (*tls.Certificate, error) { return k.certificateChain() }
 	return outer
 }
 
@@ -169,7 +169,7 @@ func (k *Keyring) Client(e Expect, protocols ...string) *tls.Config {
 		NextProtos:             protocols,
 		SessionTicketsDisabled: true,
 		Time:                   k.now,
-		GetClientCertificate:   func(*tls.CertificateRequestInfo) (*tls.Certificate, error) { return k.chain() },
+		GetClientCertificate:   func(*tls.CertificateRequestInfo) (*tls.Certificate, error) { return k.certificateChain() },
 		// The default verification would compare host names and use a fixed set of CAs.
 		// VerifyConnection checks the identity against the current CAs instead.
 		InsecureSkipVerify: true,
@@ -178,20 +178,20 @@ func (k *Keyring) Client(e Expect, protocols ...string) *tls.Config {
 			if h == nil {
 				return ErrNoCertificate
 			}
-			return h.verify(s, e, x509.ExtKeyUsageServerAuth, k.now())
+			return h.verifyExpectedPeer(s, e, x509.ExtKeyUsageServerAuth, k.now())
 		},
 	}
 }
 
-func (k *Keyring) chain() (*tls.Certificate, error) {
+func (k *Keyring) certificateChain() (*tls.Certificate, error) {
 	if h := k.current.Load(); h != nil {
 		return h.chain, nil
 	}
 	return nil, ErrNoCertificate
 }
 
-// verify checks the peer's certificate and identity.
-func (h *validatedCredentials) verify(s tls.ConnectionState, e Expect, usage x509.ExtKeyUsage, now time.Time) error {
+// verifyExpectedPeer checks the peer's certificate and identity.
+func (h *validatedCredentials) verifyExpectedPeer(s tls.ConnectionState, e Expect, usage x509.ExtKeyUsage, now time.Time) error {
 	peer, err := verifyPeer(s, h.pool, usage, now)
 	if err != nil {
 		return err

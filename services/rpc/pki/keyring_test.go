@@ -177,7 +177,7 @@ func issueWithout(t *testing.T, a *CA) tls.Certificate {
 		t.Fatal(err)
 	}
 	der, err := x509.CreateCertificate(nil, &x509.Certificate{
-		SerialNumber: serial(), NotBefore: time.Now().Add(-time.Hour), NotAfter: time.Now().Add(time.Hour),
+		SerialNumber: newSerialNumber(), NotBefore: time.Now().Add(-time.Hour), NotAfter: time.Now().Add(time.Hour),
 		ExtKeyUsage: []x509.ExtKeyUsage{x509.ExtKeyUsageClientAuth}, DNSNames: []string{"db.example.com"},
 	}, a.cert, key.Public(), a.key)
 	if err != nil {
