@@ -39,7 +39,7 @@ func (s storageClient) Execute(ctx context.Context, req *wire.ExecuteRequest, si
 	var ahead pieces
 	m := executeMethod(req)
 	if m == wire.StorageKeyspace { // keyspace responses carry bytes instead of rows
-		take = ahead.take
+		take = ahead.addPiece
 	}
 	b, err := s.conn.Call(ctx, m, req.Append(nil), take)
 	if err != nil && ahead != nil {
@@ -126,18 +126,18 @@ func (m membershipClient) Change(ctx context.Context, c *catalog.Change) (uint64
 	if err != nil {
 		return 0, err
 	}
-	return m.number(ctx, wire.MembershipChange, body)
+	return m.callForNumber(ctx, wire.MembershipChange, body)
 }
 
 func (m membershipClient) Timestamps(ctx context.Context, n int, oldest uint64) (uint64, error) {
-	return m.number(ctx, wire.MembershipTimestamps, (&wire.TimestampsRequest{N: n, Oldest: oldest}).Append(nil))
+	return m.callForNumber(ctx, wire.MembershipTimestamps, (&wire.TimestampsRequest{N: n, Oldest: oldest}).Append(nil))
 }
 
 func (m membershipClient) Horizon(ctx context.Context) (uint64, error) {
-	return m.number(ctx, wire.MembershipHorizon, wire.AppendEmpty(nil))
+	return m.callForNumber(ctx, wire.MembershipHorizon, wire.AppendEmpty(nil))
 }
 
-func (m membershipClient) number(ctx context.Context, method wire.Method, body []byte) (uint64, error) {
+func (m membershipClient) callForNumber(ctx context.Context, method wire.Method, body []byte) (uint64, error) {
 	b, err := m.conn.Call(ctx, method, body, nil)
 	if err != nil {
 		return 0, err
@@ -188,11 +188,11 @@ func (g gatewayClient) Execute(ctx context.Context, req *GatewayRequest, sink Si
 }
 
 func (g gatewayClient) CopyData(ctx context.Context, req *CopyDataRequest) (*Result, error) {
-	return g.result(ctx, wire.GatewayCopyData, req.Append(nil))
+	return g.callForResult(ctx, wire.GatewayCopyData, req.Append(nil))
 }
 
 func (g gatewayClient) End(ctx context.Context, session *Session, commit bool) (*Result, error) {
-	return g.result(ctx, wire.GatewayEnd, (&wire.EndRequest{Session: session, Commit: commit}).Append(nil))
+	return g.callForResult(ctx, wire.GatewayEnd, (&wire.EndRequest{Session: session, Commit: commit}).Append(nil))
 }
 
 func (g gatewayClient) Close(ctx context.Context, session SessionID) error {
@@ -205,7 +205,7 @@ func (g gatewayClient) Cancel(ctx context.Context, session SessionID) error {
 	return err
 }
 
-func (g gatewayClient) result(ctx context.Context, m wire.Method, body []byte) (*Result, error) {
+func (g gatewayClient) callForResult(ctx context.Context, m wire.Method, body []byte) (*Result, error) {
 	b, err := g.conn.Call(ctx, m, body, nil)
 	if err != nil {
 		return nil, err

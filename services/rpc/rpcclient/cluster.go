@@ -196,8 +196,8 @@ func (c *Cluster) Spread(ctx context.Context, version uint64) {
 	wg.Wait()
 }
 
-// nodes returns the names of the serving nodes that host a role.
-func (c *Cluster) nodes(r catalog.Role) []string {
+// nodesWithRole returns the names of the serving nodes that host a role.
+func (c *Cluster) nodesWithRole(r catalog.Role) []string {
 	var names []string
 	for _, n := range c.catalog.Current().Nodes() {
 		if n.Hosts(r) && n.State == catalog.Serving {
@@ -207,9 +207,9 @@ func (c *Cluster) nodes(r catalog.Role) []string {
 	return names
 }
 
-// unreached reports whether err proves that a call was not started, so that it can be sent to
+// wasNotStarted reports whether err proves that a call was not started, so that it can be sent to
 // another process.
-func unreached(err error) bool {
+func wasNotStarted(err error) bool {
 	switch dberr.CodeOf(err) {
 	case dberr.CannotConnectNow, dberr.Draining, dberr.Busy, dberr.Overloaded:
 		return true

@@ -63,10 +63,10 @@ func NewControl(conn grpc.ClientConnInterface) *Control {
 // Watch calls f with the current catalog snapshot and then with later ones, skipping versions up to
 // and including from. It returns when ctx ends, f fails, or the connection fails.
 func (c *Control) Watch(ctx context.Context, from uint64, f func(*catalog.Snapshot) error) error {
-	return c.watch(ctx, &membershipv1.WatchRequest{FromVersion: from}, f)
+	return c.watchCatalog(ctx, &membershipv1.WatchRequest{FromVersion: from}, f)
 }
 
-func (c *Control) watch(ctx context.Context, r *membershipv1.WatchRequest, f func(*catalog.Snapshot) error) error {
+func (c *Control) watchCatalog(ctx context.Context, r *membershipv1.WatchRequest, f func(*catalog.Snapshot) error) error {
 	ctx, cancel := context.WithCancel(ctx)
 	defer cancel()
 	stream, err := c.catalog.Watch(ctx, r)

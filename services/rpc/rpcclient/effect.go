@@ -5,10 +5,10 @@ import (
 	"nodedb.internal/services/sql/sqlword"
 )
 
-// expected guesses the effect of a request. The gateway parses and plans the statement, and
+// guessEffect guesses the effect of a request. The gateway parses and plans the statement, and
 // declines to run it if its effect is greater than the guess. A wrong guess therefore costs only
 // one round trip.
-func expected(req *GatewayRequest) wire.Effect {
+func guessEffect(req *GatewayRequest) wire.Effect {
 	var reads, writes, stays, sessionOnly bool
 	if op := req.Operation; op != nil {
 		reads, writes = !op.Writes(), op.Writes()

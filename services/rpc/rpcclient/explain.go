@@ -26,9 +26,9 @@ const (
 )
 
 // Rank returns a higher number for a more serious severity.
-func (s Severity) Rank() int { return int(s.wire()) }
+func (s Severity) Rank() int { return int(s.toProto()) }
 
-func (s Severity) wire() membershipv1.Severity {
+func (s Severity) toProto() membershipv1.Severity {
 	switch s {
 	case SeverityNotice:
 		return membershipv1.Severity_SEVERITY_NOTICE
@@ -54,7 +54,7 @@ type Finding struct {
 func FindingsToWire(all []Finding) *membershipv1.ExplainResponse {
 	r := &membershipv1.ExplainResponse{}
 	for _, f := range all {
-		r.Findings = append(r.Findings, &membershipv1.Finding{Severity: f.Severity.wire(), Subject: f.Subject, Problem: f.Problem, Advice: f.Advice})
+		r.Findings = append(r.Findings, &membershipv1.Finding{Severity: f.Severity.toProto(), Subject: f.Subject, Problem: f.Problem, Advice: f.Advice})
 	}
 	return r
 }
@@ -69,7 +69,7 @@ func (c *Control) Explain(ctx context.Context) ([]Finding, error) {
 	for _, f := range r.Findings {
 		found := Finding{Severity: SeverityNotice, Subject: f.Subject, Problem: f.Problem, Advice: f.Advice}
 		for _, s := range []Severity{SeverityWarning, SeverityCritical} {
-			if s.wire() == f.Severity {
+			if s.toProto() == f.Severity {
 				found.Severity = s
 			}
 		}

@@ -62,7 +62,7 @@ func (t tallierClient) ResetStatementStats(ctx context.Context, f *wire.StatsFil
 	return err
 }
 
-func (s *Server) frontend(ctx context.Context, m wire.Method, body []byte, part func([]byte) error) ([]byte, error) {
+func (s *Server) serveFrontend(ctx context.Context, m wire.Method, body []byte, part func([]byte) error) ([]byte, error) {
 	if s.Frontend == nil {
 		return nil, notHere("frontend")
 	}

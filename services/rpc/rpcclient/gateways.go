@@ -52,10 +52,10 @@ const (
 	gatewaySearch  = 30 * time.Second // total limit if the caller has no deadline
 )
 
-// enter returns the session's binding, and chooses a gateway if there is none. It chooses a gateway
+// acquireBinding returns the session's binding, and chooses a gateway if there is none. It chooses a gateway
 // in tried only as a last resort. The caller must call leave afterwards.
-func (g *gateways) enter(id SessionID, tried []string) (*binding, error) {
-	nodes := g.c.nodes(catalog.RoleGateway)
+func (g *gateways) acquireBinding(id SessionID, tried []string) (*binding, error) {
+	nodes := g.c.nodesWithRole(catalog.RoleGateway)
 	g.mu.Lock()
 	defer g.mu.Unlock()
 	v := g.sessions[id]
@@ -64,7 +64,7 @@ func (g *gateways) enter(id SessionID, tried []string) (*binding, error) {
 			return nil, dberr.New(dberr.CannotConnectNow, "no gateway is known")
 		}
 		g.visits++
-		v = &binding{node: g.choose(id, nodes, tried), number: g.visits}
+		v = &binding{node: g.chooseGateway(id, nodes, tried), number: g.visits}
 		g.sessions[id] = v
 	}
 	v.uses++
@@ -75,18 +75,18 @@ func (g *gateways) enter(id SessionID, tried []string) (*binding, error) {
 // seed makes the ranks of gateways differ between processes.
 var seed = maphash.MakeSeed()
 
-// choose returns the less busy of the two gateways that rank highest for the session. The caller
+// chooseGateway returns the less busy of the two gateways that rank highest for the session. The caller
 // must hold g.mu.
-func (g *gateways) choose(id SessionID, nodes, tried []string) string {
+func (g *gateways) chooseGateway(id SessionID, nodes, tried []string) string {
 	now := time.Now()
 	var first, second candidate
 	for _, n := range nodes {
-		c := candidate{node: n, rank: rank(id, n)}
+		c := candidate{node: n, rank: gatewayRank(id, n)}
 		c.bad = slices.Contains(tried, n) || now.Before(g.down[n]) || !g.c.dialer.Connected(n)
 		switch {
-		case c.before(first):
+		case c.isPreferredTo(first):
 			first, second = c, first
-		case c.before(second):
+		case c.isPreferredTo(second):
 			second = c
 		}
 	}
@@ -104,7 +104,7 @@ type candidate struct {
 	rank uint64
 }
 
-func (c candidate) before(d candidate) bool {
+func (c candidate) isPreferredTo(d candidate) bool {
 	switch {
 	case d.node == "":
 		return true
@@ -114,8 +114,8 @@ func (c candidate) before(d candidate) bool {
 	return c.rank > d.rank
 }
 
-// rank hashes a session and a gateway to the gateway's rank for that session.
-func rank(id SessionID, node string) uint64 {
+// gatewayRank hashes a session and a gateway to the gateway's rank for that session.
+func gatewayRank(id SessionID, node string) uint64 {
 	var h maphash.Hash
 	h.SetSeed(seed)
 	h.Write(id[:])
@@ -123,9 +123,9 @@ func rank(id SessionID, node string) uint64 {
 	return h.Sum64()
 }
 
-// leave ends a call. The argument open says whether the session still has an open block or COPY at
+// releaseBinding ends a call. The argument open says whether the session still has an open block or COPY at
 // the gateway.
-func (g *gateways) leave(id SessionID, v *binding, open bool) {
+func (g *gateways) releaseBinding(id SessionID, v *binding, open bool) {
 	g.mu.Lock()
 	defer g.mu.Unlock()
 	if g.load[v.node]--; g.load[v.node] <= 0 {
@@ -189,7 +189,7 @@ func (g *gateways) renewLeases(ctx context.Context) {
 	}
 }
 
-func (g *gateways) at(node string) Gateway { return NewGateway(g.c.dialer.Conn(node)) }
+func (g *gateways) clientFor(node string) Gateway { return NewGateway(g.c.dialer.Conn(node)) }
 
 // attempt is one call at one gateway.
 type attempt struct {
@@ -203,34 +203,34 @@ type attempt struct {
 	open   bool // the session keeps state at the gateway after the call
 }
 
-// call makes a call for a session. It retries at another gateway if the call certainly did not
+// callForSession makes a call for a session. It retries at another gateway if the call certainly did not
 // start and the session has no open state.
-func (g *gateways) call(ctx context.Context, s *Session, f func(ctx context.Context, gw Gateway, a *attempt) error) error {
+func (g *gateways) callForSession(ctx context.Context, s *Session, f func(ctx context.Context, gw Gateway, a *attempt) error) error {
 	if _, ok := ctx.Deadline(); !ok {
 		// A statement may run indefinitely, but the search for a gateway must not.
 		begin := time.Now()
-		return g.search(ctx, s, func() bool { return time.Since(begin) < gatewaySearch }, f)
+		return g.tryGateways(ctx, s, func() bool { return time.Since(begin) < gatewaySearch }, f)
 	}
-	return g.search(ctx, s, func() bool { return true }, f)
+	return g.tryGateways(ctx, s, func() bool { return true }, f)
 }
 
-func (g *gateways) search(ctx context.Context, s *Session, more func() bool, f func(context.Context, Gateway, *attempt) error) error {
+func (g *gateways) tryGateways(ctx context.Context, s *Session, more func() bool, f func(context.Context, Gateway, *attempt) error) error {
 	open := s.Block != NoBlock
 	var tried []string
 	for round := 0; ; round++ {
-		v, err := g.enter(s.ID, tried)
+		v, err := g.acquireBinding(s.ID, tried)
 		if err == nil {
 			visiting := *s
 			visiting.Generation = v.number
 			a := attempt{session: &visiting, open: open}
-			err = f(ctx, g.at(v.node), &a)
+			err = f(ctx, g.clientFor(v.node), &a)
 			if err == nil || a.called {
-				g.leave(s.ID, v, a.open)
+				g.releaseBinding(s.ID, v, a.open)
 				return err
 			}
-			switch safe := unreached(err); {
+			switch safe := wasNotStarted(err); {
 			case ctx.Err() != nil || a.begun:
-				g.leave(s.ID, v, open)
+				g.releaseBinding(s.ID, v, open)
 				return err
 			case safe:
 				code := dberr.CodeOf(err)
@@ -238,25 +238,25 @@ func (g *gateways) search(ctx context.Context, s *Session, more func() bool, f f
 				// exit.
 				gone := code == dberr.CannotConnectNow || code == dberr.Draining
 				g.markUnreachable(s.ID, v, gone)
-				g.leave(s.ID, v, open && !gone)
+				g.releaseBinding(s.ID, v, open && !gone)
 				if open && gone {
 					// The transaction block is lost with its gateway. Another gateway will report that.
 					open = false
 				}
 			case dberr.CodeOf(err) == dberr.ConnectionFailure:
 				g.markUnreachable(s.ID, v, true)
-				g.leave(s.ID, v, false)
+				g.releaseBinding(s.ID, v, false)
 				if !a.repeat {
 					return err
 				}
 				open = false // another gateway reports the outcome of the block
 			default:
-				g.leave(s.ID, v, open)
+				g.releaseBinding(s.ID, v, open)
 				return err
 			}
 			if !slices.Contains(tried, v.node) {
 				tried = append(tried, v.node)
-				if len(tried) < len(g.c.nodes(catalog.RoleGateway)) && !open {
+				if len(tried) < len(g.c.nodesWithRole(catalog.RoleGateway)) && !open {
 					continue // try the next gateway without waiting
 				}
 			}
@@ -293,7 +293,7 @@ func outcomeKnown(res *Result, err error) bool {
 // Describe plans one statement without running it.
 func (g *gateways) Describe(ctx context.Context, req *DescribeRequest) (d *Description, err error) {
 	r := *req
-	err = g.call(ctx, req.Session, func(ctx context.Context, gw Gateway, a *attempt) error {
+	err = g.callForSession(ctx, req.Session, func(ctx context.Context, gw Gateway, a *attempt) error {
 		a.repeat = true
 		r.Session, r.Catalog = a.session, g.catalog.Load()
 		d, err = gw.Describe(ctx, &r)
@@ -304,15 +304,15 @@ func (g *gateways) Describe(ctx context.Context, req *DescribeRequest) (d *Descr
 
 // Execute runs one statement.
 func (g *gateways) Execute(ctx context.Context, req *GatewayRequest, sink Sink) (*Result, error) {
-	res, err := g.execute(ctx, req, expected(req), sink)
+	res, err := g.executeWithEffect(ctx, req, guessEffect(req), sink)
 	if err == nil && res.Unexpected {
-		return g.execute(ctx, req, wire.AnyEffect, sink)
+		return g.executeWithEffect(ctx, req, wire.AnyEffect, sink)
 	}
 	return res, err
 }
 
-// execute runs a statement, provided that its effect does not exceed the given one.
-func (g *gateways) execute(ctx context.Context, req *GatewayRequest, effect wire.Effect, sink Sink) (res *Result, err error) {
+// executeWithEffect runs a statement, provided that its effect does not exceed the given one.
+func (g *gateways) executeWithEffect(ctx context.Context, req *GatewayRequest, effect wire.Effect, sink Sink) (res *Result, err error) {
 	// A statement that finds no transaction block open loses nothing with its gateway, even if
 	// it was about to open one. If it has no effect either, another gateway can run it.
 	repeatable := req.Session.Block == NoBlock && effect == wire.NoEffect
@@ -324,7 +324,7 @@ func (g *gateways) execute(ctx context.Context, req *GatewayRequest, effect wire
 	if keyed {
 		r.Idempotency = g.lanes.Take()
 	}
-	err = g.call(ctx, req.Session, func(ctx context.Context, gw Gateway, a *attempt) error {
+	err = g.callForSession(ctx, req.Session, func(ctx context.Context, gw Gateway, a *attempt) error {
 		r.Session, r.Catalog = a.session, g.catalog.Load()
 		res, err = gw.Execute(ctx, &r, &trackingSink{sink, a})
 		g.recordCatalogVersion(res)
@@ -350,7 +350,7 @@ func (g *gateways) execute(ctx context.Context, req *GatewayRequest, effect wire
 func (g *gateways) CopyData(ctx context.Context, req *CopyDataRequest) (res *Result, err error) {
 	r := *req
 	last := req.Done || req.Fail != ""
-	err = g.call(ctx, req.Session, func(ctx context.Context, gw Gateway, a *attempt) error {
+	err = g.callForSession(ctx, req.Session, func(ctx context.Context, gw Gateway, a *attempt) error {
 		a.begun = true
 		r.Session = a.session
 		res, err = gw.CopyData(ctx, &r)
@@ -365,7 +365,7 @@ func (g *gateways) CopyData(ctx context.Context, req *CopyDataRequest) (res *Res
 
 // End ends the implicit transaction block of a session.
 func (g *gateways) End(ctx context.Context, session *Session, commit bool) (res *Result, err error) {
-	err = g.call(ctx, session, func(ctx context.Context, gw Gateway, a *attempt) error {
+	err = g.callForSession(ctx, session, func(ctx context.Context, gw Gateway, a *attempt) error {
 		res, err = gw.End(ctx, a.session, commit)
 		return a.recordResult(res, err)
 	})
@@ -394,7 +394,7 @@ func (g *gateways) Close(ctx context.Context, id SessionID) error {
 	if v == nil {
 		return nil
 	}
-	return g.at(v.node).Close(ctx, id)
+	return g.clientFor(v.node).Close(ctx, id)
 }
 
 // Cancel stops what the session is running now.
@@ -405,7 +405,7 @@ func (g *gateways) Cancel(ctx context.Context, id SessionID) error {
 	if v == nil {
 		return nil
 	}
-	return g.at(v.node).Cancel(ctx, id)
+	return g.clientFor(v.node).Cancel(ctx, id)
 }
 
 // recordResult records whether the call left a transaction block or COPY open at the gateway.

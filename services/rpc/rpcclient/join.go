@@ -78,7 +78,7 @@ func (j *Joiner) Join(ctx context.Context) error {
 	}
 	// Keep a certificate that is not due for renewal.
 	renew := j.renewAt().Before(j.now())
-	return j.rounds(ctx, key, renew)
+	return j.joinWithBackoff(ctx, key, renew)
 }
 
 // installStored installs the stored certificate unless it has expired.
@@ -100,13 +100,13 @@ func (j *Joiner) installStored(c *pki.Credentials) error {
 	return nil
 }
 
-// rounds tries all addresses repeatedly, with backoff.
-func (j *Joiner) rounds(ctx context.Context, key crypto.Signer, certificate bool) error {
+// joinWithBackoff tries all addresses repeatedly, with backoff.
+func (j *Joiner) joinWithBackoff(ctx context.Context, key crypto.Signer, certificate bool) error {
 	if len(j.Addrs) == 0 {
 		return errors.New("no address of a membership process: name some with --join host:port")
 	}
 	for attempt := 0; ; attempt++ {
-		err := j.round(ctx, key, certificate)
+		err := j.tryEachAddress(ctx, key, certificate)
 		if err == nil || finalJoin(err) {
 			return err
 		}
@@ -119,8 +119,8 @@ func (j *Joiner) rounds(ctx context.Context, key crypto.Signer, certificate bool
 	}
 }
 
-// round tries each address until one succeeds or returns a final error.
-func (j *Joiner) round(ctx context.Context, key crypto.Signer, certificate bool) error {
+// tryEachAddress tries each address until one succeeds or returns a final error.
+func (j *Joiner) tryEachAddress(ctx context.Context, key crypto.Signer, certificate bool) error {
 	var errs []error
 	for _, addr := range j.Addrs {
 		err := j.joinAt(ctx, addr, key, certificate)
@@ -169,7 +169,7 @@ func (j *Joiner) joinAt(ctx context.Context, addr string, key crypto.Signer, cer
 		}
 	}
 	refused := refusal{config: config}
-	conn, err := DialControl(addr, credentials.NewTLS(refused.watched()))
+	conn, err := DialControl(addr, credentials.NewTLS(refused.recordingConfig()))
 	if err != nil {
 		return err
 	}
@@ -185,7 +185,7 @@ func (j *Joiner) joinAt(ctx context.Context, addr string, key crypto.Signer, cer
 		return fmt.Errorf("the answer is of cluster %.70q, not %s", reply.Cluster, cluster)
 	}
 	if req.Request != nil {
-		return j.accept(reply, key, cluster)
+		return j.installReply(reply, key, cluster)
 	}
 	// A membership process signs its own certificate with the CA's key.
 	if !j.Role.Hosts(pki.Membership) && !sameAuthorities(j.Keys.Credentials().CAs, reply.CAs) {
@@ -217,8 +217,8 @@ func (j *Joiner) tlsConfig(req *JoinRequest) (*tls.Config, string, error) {
 	return pki.JoinClient(token, j.Now, "h2"), token.Cluster, nil
 }
 
-// accept stores and installs the certificate and CAs from a response.
-func (j *Joiner) accept(reply *JoinReply, key crypto.Signer, cluster string) error {
+// installReply stores and installs the certificate and CAs from a response.
+func (j *Joiner) installReply(reply *JoinReply, key crypto.Signer, cluster string) error {
 	c := &pki.Credentials{Key: key}
 	var err error
 	if c.Leaf, err = x509.ParseCertificate(reply.Certificate); err != nil {
@@ -265,8 +265,8 @@ type refusal struct {
 	cause  error
 }
 
-// watched returns a copy of the configuration that records verification errors.
-func (r *refusal) watched() *tls.Config {
+// recordingConfig returns a copy of the configuration that records verification errors.
+func (r *refusal) recordingConfig() *tls.Config {
 	c := r.config.Clone()
 	check := c.VerifyConnection
 	c.VerifyConnection = func(s tls.ConnectionState) error {
@@ -315,7 +315,7 @@ func (j *Joiner) KeepCertificate(ctx context.Context) error {
 			return nil
 		}
 		was := j.Keys.Credentials()
-		err := j.round(ctx, key, !j.now().Before(j.renewAt()))
+		err := j.tryEachAddress(ctx, key, !j.now().Before(j.renewAt()))
 		switch now := j.Keys.Credentials(); {
 		case ctx.Err() != nil:
 			return nil

@@ -18,7 +18,7 @@ type KeyspaceRequest = wire.KeyspaceRequest
 
 func (g gatewayClient) Keyspace(ctx context.Context, req *KeyspaceRequest) ([]byte, error) {
 	var ahead pieces
-	last, err := g.conn.Call(ctx, wire.GatewayKeyspace, req.Append(nil), ahead.take)
+	last, err := g.conn.Call(ctx, wire.GatewayKeyspace, req.Append(nil), ahead.addPiece)
 	if err != nil {
 		return nil, err
 	}
@@ -28,7 +28,7 @@ func (g gatewayClient) Keyspace(ctx context.Context, req *KeyspaceRequest) ([]by
 // pieces collects the parts of a raw byte response.
 type pieces [][]byte
 
-func (p *pieces) take(piece []byte) error {
+func (p *pieces) addPiece(piece []byte) error {
 	*p = append(*p, bytes.Clone(piece))
 	return nil
 }
@@ -50,8 +50,8 @@ func sendAhead(op plan.Op, answer []byte, part func([]byte) error) (rest []byte,
 	return answer, err
 }
 
-// keyspace serves Gateway.Keyspace, whose response is raw bytes.
-func (s *Server) keyspace(ctx context.Context, body []byte, part func([]byte) error) ([]byte, error) {
+// serveKeyspace serves Gateway.Keyspace, whose response is raw bytes.
+func (s *Server) serveKeyspace(ctx context.Context, body []byte, part func([]byte) error) ([]byte, error) {
 	if s.Gateway == nil {
 		return nil, notHere("gateway")
 	}
@@ -83,7 +83,7 @@ func (g *gateways) Keyspace(ctx context.Context, req *KeyspaceRequest) (answer [
 		putOff = shared && !r.Idempotency.Tried() && time.Since(began) > keyspace.RebatchAfter
 		return !putOff && time.Since(began) < gatewaySearch
 	}
-	err = g.search(ctx, &anybody, more, func(ctx context.Context, gw Gateway, a *attempt) error {
+	err = g.tryGateways(ctx, &anybody, more, func(ctx context.Context, gw Gateway, a *attempt) error {
 		a.repeat = true
 		if answer, err = gw.Keyspace(ctx, &r); keyed && dberr.CodeOf(err) == dberr.ConnectionFailure {
 			r.Idempotency = r.Idempotency.Try()

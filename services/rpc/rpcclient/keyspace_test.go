@@ -21,7 +21,7 @@ func (wordy) Keyspace(context.Context, *KeyspaceRequest) ([]byte, error) {
 func TestABatchWhoseAnswerCannotBeSentWasBegun(t *testing.T) {
 	s, req := Server{Gateway: wordy{}}, KeyspaceRequest{Op: &plan.KeyspaceRun{Writes: true}}
 	_, err := s.Serve(t.Context(), wire.GatewayKeyspace, req.Append(nil), func([]byte) error { return dberr.New(dberr.Busy, "no room") })
-	if unreached(err) || dberr.CodeOf(err) != dberr.ConnectionFailure {
+	if wasNotStarted(err) || dberr.CodeOf(err) != dberr.ConnectionFailure {
 		t.Errorf("got %v, want the error after which the next gateway asks what became of it", err)
 	}
 }

@@ -61,7 +61,7 @@ func (m *members) Change(ctx context.Context, ch *catalog.Change) (version uint6
 	case err != nil:
 		return 0, err
 	}
-	err = m.search(ctx, 0, func(ctx context.Context, s Membership) error {
+	err = m.callLeader(ctx, 0, func(ctx context.Context, s Membership) error {
 		version, err = s.Change(ctx, ch)
 		return err
 	})
@@ -70,7 +70,7 @@ func (m *members) Change(ctx context.Context, ch *catalog.Change) (version uint6
 
 // Timestamps fetches timestamps. The timestamps in a lost response are never used.
 func (m *members) Timestamps(ctx context.Context, n int, oldest uint64) (first uint64, err error) {
-	err = m.search(ctx, memberTimeout, func(ctx context.Context, s Membership) error {
+	err = m.callLeader(ctx, memberTimeout, func(ctx context.Context, s Membership) error {
 		first, err = s.Timestamps(ctx, n, oldest)
 		return err
 	})
@@ -79,7 +79,7 @@ func (m *members) Timestamps(ctx context.Context, n int, oldest uint64) (first u
 
 // Horizon requests the garbage collection horizon from the metadata leader.
 func (m *members) Horizon(ctx context.Context) (ts uint64, err error) {
-	err = m.search(ctx, memberTimeout, func(ctx context.Context, s Membership) error {
+	err = m.callLeader(ctx, memberTimeout, func(ctx context.Context, s Membership) error {
 		h, ok := s.(Horizon)
 		if !ok {
 			return nil
@@ -90,7 +90,7 @@ func (m *members) Horizon(ctx context.Context) (ts uint64, err error) {
 	return ts, err
 }
 
-func (m *members) at(node string) Membership {
+func (m *members) clientFor(node string) Membership {
 	if node == m.c.node && m.c.hosts[catalog.RoleMembership] {
 		return m.c.own.Membership()
 	}
@@ -99,7 +99,7 @@ func (m *members) at(node string) Membership {
 
 // candidates returns the membership nodes, with the likely leader first and the rest in any order.
 func (m *members) candidates() []string {
-	nodes := m.c.nodes(catalog.RoleMembership)
+	nodes := m.c.nodesWithRole(catalog.RoleMembership)
 	rand.Shuffle(len(nodes), func(i, j int) { nodes[i], nodes[j] = nodes[j], nodes[i] })
 	m.mu.Lock()
 	defer m.mu.Unlock()
@@ -109,7 +109,7 @@ func (m *members) candidates() []string {
 	return nodes
 }
 
-func (m *members) learn(node string) {
+func (m *members) setLeader(node string) {
 	m.mu.Lock()
 	m.leader = node
 	m.mu.Unlock()
@@ -149,10 +149,10 @@ func (m *members) errTimeout(last error) error {
 		WithDetail("The last attempt failed: %v.", last)
 }
 
-// search calls f on one member after another until one responds as the leader. A nonzero timeout
+// callLeader calls f on one member after another until one responds as the leader. A nonzero timeout
 // limits each attempt and allows f to be retried regardless of its outcome. With a zero timeout, f
 // is retried only if it certainly did not start.
-func (m *members) search(ctx context.Context, timeout time.Duration, f func(context.Context, Membership) error) error {
+func (m *members) callLeader(ctx context.Context, timeout time.Duration, f func(context.Context, Membership) error) error {
 	begin := time.Now()
 	var last error = dberr.New(dberr.CannotConnectNow, "no membership process is known")
 	for round := 0; ; round++ {
@@ -161,7 +161,7 @@ func (m *members) search(ctx context.Context, timeout time.Duration, f func(cont
 		nodes := m.candidates()
 		for i := 0; i < len(nodes); i++ {
 			node := nodes[i]
-			err := m.attempt(ctx, patience, node, f)
+			err := m.tryMember(ctx, patience, node, f)
 			if err == nil {
 				m.recordAnswer(node)
 				return nil
@@ -177,9 +177,9 @@ func (m *members) search(ctx context.Context, timeout time.Duration, f func(cont
 				// Follow the leader hint only once per round, because two members may point at each
 				// other.
 				hinted = true
-				m.learn(e.Leader)
+				m.setLeader(e.Leader)
 				nodes = append(nodes[:i+1:i+1], append([]string{e.Leader}, nodes[i+1:]...)...)
-			case code == dberr.NotLeader, code == dberr.NoLeader, unreached(err):
+			case code == dberr.NotLeader, code == dberr.NoLeader, wasNotStarted(err):
 			case timeout > 0 && code.Safety() != dberr.Final:
 			default:
 				return err
@@ -196,11 +196,11 @@ func (m *members) search(ctx context.Context, timeout time.Duration, f func(cont
 	}
 }
 
-func (m *members) attempt(ctx context.Context, timeout time.Duration, node string, f func(context.Context, Membership) error) error {
+func (m *members) tryMember(ctx context.Context, timeout time.Duration, node string, f func(context.Context, Membership) error) error {
 	if timeout > 0 {
 		var cancel context.CancelFunc
 		ctx, cancel = context.WithTimeout(ctx, timeout)
 		defer cancel()
 	}
-	return f(ctx, m.at(node))
+	return f(ctx, m.clientFor(node))
 }

@@ -78,7 +78,7 @@ func TestALeaderThatStopped(t *testing.T) {
 			"m1": {Server: Server{Membership: stopped{}}}, "m2": {Server: Server{Membership: slow{}}},
 		}}
 		m := n.cluster(catalog.Node{Name: "m1", Role: catalog.RoleMembership}, catalog.Node{Name: "m2", Role: catalog.RoleMembership}).Membership().(*members)
-		m.learn("m1")
+		m.setLeader("m1")
 		begin := time.Now()
 		if ts, err := m.Timestamps(t.Context(), 1, 0); ts != 7 || err != nil {
 			t.Errorf("got %d, %v", ts, err)
@@ -87,7 +87,7 @@ func TestALeaderThatStopped(t *testing.T) {
 			t.Errorf("it took %v", took)
 		}
 		n.nodes["m2"].Server.Membership = quick{}
-		m.learn("m1")
+		m.setLeader("m1")
 		begin = time.Now()
 		if ts, err := m.Timestamps(t.Context(), 1, 0); ts != 8 || err != nil {
 			t.Errorf("got %d, %v", ts, err)

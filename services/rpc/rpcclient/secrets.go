@@ -21,7 +21,7 @@ var errEnough = errors.New("one snapshot is enough")
 // Secrets returns the catalog, including its secrets, at the given version or later. A gateway
 // calls it on behalf of a superuser.
 func (c *Control) Secrets(ctx context.Context, superuser string, version uint64) (whole *catalog.Snapshot, err error) {
-	err = c.watch(ctx, &membershipv1.WatchRequest{FromVersion: max(version, 1) - 1, SecretsFor: superuser}, func(s *catalog.Snapshot) error {
+	err = c.watchCatalog(ctx, &membershipv1.WatchRequest{FromVersion: max(version, 1) - 1, SecretsFor: superuser}, func(s *catalog.Snapshot) error {
 		whole = s
 		return errEnough
 	})

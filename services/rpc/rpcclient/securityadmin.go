@@ -213,7 +213,7 @@ func (l leaderConn) Call(ctx context.Context, method wire.Method, body []byte, p
 	if _, err := l.m.Horizon(ctx); err != nil {
 		return nil, dberr.Wrap(err, dberr.CannotConnectNow, "no leader of the metadata group answers")
 	}
-	err = l.m.search(ctx, 0, func(ctx context.Context, s Membership) error {
+	err = l.m.callLeader(ctx, 0, func(ctx context.Context, s Membership) error {
 		conn := l.own
 		if remote, ok := s.(membershipClient); ok {
 			conn = remote.conn

@@ -28,16 +28,16 @@ const partBytes = 256 << 10
 func (s *Server) Serve(ctx context.Context, m wire.Method, body []byte, part func([]byte) error) ([]byte, error) {
 	switch m {
 	case wire.StorageExecute, wire.StorageReserved, wire.StorageKeyspace:
-		return s.storage(ctx, m, body, part)
+		return s.serveStorage(ctx, m, body, part)
 	case wire.GatewayKeyspace:
-		return s.keyspace(ctx, body, part)
+		return s.serveKeyspace(ctx, body, part)
 	case wire.StorageShard, wire.StorageWaits:
-		return s.replicas(ctx, m, body)
+		return s.serveReplicas(ctx, m, body)
 	case wire.MembershipWatch, wire.MembershipChange, wire.MembershipTimestamps, wire.MembershipHorizon:
 		if s.Membership == nil {
 			return nil, notHere("membership")
 		}
-		return s.membership(ctx, m, body, part)
+		return s.serveMembership(ctx, m, body, part)
 	case wire.MembershipVersion, wire.MembershipDigest, wire.MembershipConfirm, wire.MembershipCheck, wire.MembershipQuarantine,
 		wire.MembershipAuditLog, wire.MembershipAudit, wire.MembershipJobs, wire.MembershipCancelJob:
 		return s.serveAdmin(ctx, m, body, part)
@@ -46,11 +46,11 @@ func (s *Server) Serve(ctx context.Context, m wire.Method, body []byte, part fun
 		if s.Gateway == nil {
 			return nil, notHere("gateway")
 		}
-		return s.gateway(ctx, m, body, part)
+		return s.serveGateway(ctx, m, body, part)
 	case wire.GatewayStatementStats, wire.GatewayResetStatementStats:
 		return s.serveStatistics(ctx, m, body, part)
 	case wire.FrontendSessions, wire.FrontendInterrupt, wire.FrontendPost:
-		return s.frontend(ctx, m, body, part)
+		return s.serveFrontend(ctx, m, body, part)
 	}
 	return nil, dberr.New(dberr.ProtocolViolation, "unknown method %d", m)
 }
@@ -59,7 +59,7 @@ func notHere(service string) error {
 	return dberr.New(dberr.CannotConnectNow, "the %s service is not up yet", service)
 }
 
-func (s *Server) storage(ctx context.Context, m wire.Method, body []byte, part func([]byte) error) ([]byte, error) {
+func (s *Server) serveStorage(ctx context.Context, m wire.Method, body []byte, part func([]byte) error) ([]byte, error) {
 	if s.Storage == nil {
 		return nil, notHere("storage")
 	}
@@ -73,7 +73,7 @@ func (s *Server) storage(ctx context.Context, m wire.Method, body []byte, part f
 	// The context carries the call's deadline. The shard enforces the request's own timeout.
 	t := tail{send: part, holds: fewRows(req.Op)}
 	reply, err := s.Storage.Execute(ctx, req, func(b *value.Batch) error {
-		return sendBatch(b, nil, t.part)
+		return sendBatch(b, nil, t.addPart)
 	})
 	if err != nil {
 		return nil, err
@@ -83,10 +83,10 @@ func (s *Server) storage(ctx context.Context, m wire.Method, body []byte, part f
 			return nil, err
 		}
 	}
-	return t.answer(reply.Append(nil)), nil
+	return t.encodeResponse(reply.Append(nil)), nil
 }
 
-func (s *Server) replicas(ctx context.Context, m wire.Method, body []byte) ([]byte, error) {
+func (s *Server) serveReplicas(ctx context.Context, m wire.Method, body []byte) ([]byte, error) {
 	r, ok := s.Storage.(Replicas)
 	if !ok {
 		return nil, notHere("storage")
@@ -119,7 +119,7 @@ func sendBatch(b *value.Batch, prefix []byte, part func([]byte) error) error {
 		}
 		piece := b
 		if from > 0 || to < b.Len() {
-			piece = slice(b, from, to)
+			piece = copyRows(b, from, to)
 		}
 		body := value.AppendBatch(append([]byte(nil), prefix...), piece)
 		if err := wire.CheckSize(body, wire.MaxPart); err != nil {
@@ -134,8 +134,8 @@ func sendBatch(b *value.Batch, prefix []byte, part func([]byte) error) error {
 	}
 }
 
-// slice copies rows [from, to) of b into a new batch.
-func slice(b *value.Batch, from, to int) *value.Batch {
+// copyRows copies rows [from, to) of b into a new batch.
+func copyRows(b *value.Batch, from, to int) *value.Batch {
 	out := value.NewBatch(b.Types(), to-from)
 	row := make([]value.Value, 0, len(b.Cols))
 	for i := from; i < to; i++ {
@@ -145,7 +145,7 @@ func slice(b *value.Batch, from, to int) *value.Batch {
 	return out
 }
 
-func (s *Server) membership(ctx context.Context, m wire.Method, body []byte, part func([]byte) error) ([]byte, error) {
+func (s *Server) serveMembership(ctx context.Context, m wire.Method, body []byte, part func([]byte) error) ([]byte, error) {
 	var n uint64
 	switch m {
 	case wire.MembershipWatch:
@@ -195,7 +195,7 @@ func (s *Server) membership(ctx context.Context, m wire.Method, body []byte, par
 	return wire.AppendNumber(nil, n), nil
 }
 
-func (s *Server) gateway(ctx context.Context, m wire.Method, body []byte, part func([]byte) error) ([]byte, error) {
+func (s *Server) serveGateway(ctx context.Context, m wire.Method, body []byte, part func([]byte) error) ([]byte, error) {
 	switch m {
 	case wire.GatewayDescribe:
 		req, err := wire.DecodeDescribeRequest(body)
@@ -213,23 +213,23 @@ func (s *Server) gateway(ctx context.Context, m wire.Method, body []byte, part f
 			return nil, err
 		}
 		t := &tail{send: part}
-		b, err := result(s.Gateway.Execute(ctx, req, partSink{t}))
+		b, err := encodeResult(s.Gateway.Execute(ctx, req, partSink{t}))
 		if err != nil {
 			return nil, err
 		}
-		return t.answer(b), nil
+		return t.encodeResponse(b), nil
 	case wire.GatewayCopyData:
 		req, err := wire.DecodeCopyDataRequest(body)
 		if err != nil {
 			return nil, err
 		}
-		return result(s.Gateway.CopyData(ctx, req))
+		return encodeResult(s.Gateway.CopyData(ctx, req))
 	case wire.GatewayEnd:
 		req, err := wire.DecodeEndRequest(body)
 		if err != nil {
 			return nil, err
 		}
-		return result(s.Gateway.End(ctx, req.Session, req.Commit))
+		return encodeResult(s.Gateway.End(ctx, req.Session, req.Commit))
 	case wire.GatewayLeaderships:
 		leads, err := wire.DecodeLeaderships(body)
 		if err != nil {
@@ -264,7 +264,7 @@ func (s *Server) gateway(ctx context.Context, m wire.Method, body []byte, part f
 	return wire.AppendEmpty(nil), nil
 }
 
-func result(r *Result, err error) ([]byte, error) {
+func encodeResult(r *Result, err error) ([]byte, error) {
 	if err != nil {
 		return nil, err
 	}
@@ -288,31 +288,31 @@ var _ Reader = partSink{}
 func (s partSink) Reads() { s.tail.holds = true }
 
 func (s partSink) Columns(cols []Column) error {
-	return s.part(&wire.Part{Kind: wire.PartColumns, Columns: cols})
+	return s.sendPart(&wire.Part{Kind: wire.PartColumns, Columns: cols})
 }
 
 func (s partSink) Batch(b *value.Batch) error {
-	return sendBatch(b, []byte{byte(wire.PartBatch)}, s.tail.part)
+	return sendBatch(b, []byte{byte(wire.PartBatch)}, s.tail.addPart)
 }
 
 func (s partSink) CopyOut(columns int, binary bool) error {
-	return s.part(&wire.Part{Kind: wire.PartCopyOut, Copy: wire.CopyIn{Columns: columns, Binary: binary}})
+	return s.sendPart(&wire.Part{Kind: wire.PartCopyOut, Copy: wire.CopyIn{Columns: columns, Binary: binary}})
 }
 
 func (s partSink) CopyOutData(p []byte) error {
 	for len(p) > partBytes {
-		if err := s.part(&wire.Part{Kind: wire.PartCopyOutData, Data: p[:partBytes]}); err != nil {
+		if err := s.sendPart(&wire.Part{Kind: wire.PartCopyOutData, Data: p[:partBytes]}); err != nil {
 			return err
 		}
 		p = p[partBytes:]
 	}
-	return s.part(&wire.Part{Kind: wire.PartCopyOutData, Data: p})
+	return s.sendPart(&wire.Part{Kind: wire.PartCopyOutData, Data: p})
 }
 
-func (s partSink) part(p *wire.Part) error {
+func (s partSink) sendPart(p *wire.Part) error {
 	b := p.Append(nil)
 	if err := wire.CheckSize(b, wire.MaxPart); err != nil {
 		return err
 	}
-	return s.tail.part(b)
+	return s.tail.addPart(b)
 }

@@ -16,7 +16,7 @@ type tail struct {
 	size  int
 }
 
-func (t *tail) part(b []byte) error {
+func (t *tail) addPart(b []byte) error {
 	if t.holds && t.size+len(b) <= tailBytes && len(t.held) < wire.MaxTail {
 		t.held, t.size = append(t.held, b), t.size+len(b)
 		return nil
@@ -31,7 +31,7 @@ func (t *tail) part(b []byte) error {
 	return nil
 }
 
-func (t *tail) answer(b []byte) []byte { return wire.AppendResponse(nil, t.held, b) }
+func (t *tail) encodeResponse(b []byte) []byte { return wire.AppendResponse(nil, t.held, b) }
 
 // takeTail passes the parts that arrived with a final response to take, until take rejects one, and
 // returns the response itself.

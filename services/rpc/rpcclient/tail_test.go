@@ -22,12 +22,12 @@ func TestTail(t *testing.T) {
 		var sent, late []string
 		x := tail{holds: c.holds, send: func(b []byte) error { sent = append(sent, string(b)); return nil }}
 		for _, p := range c.parts {
-			if err := x.part([]byte(p)); err != nil {
+			if err := x.addPart([]byte(p)); err != nil {
 				t.Fatal(err)
 			}
 		}
 		full := errors.New("full")
-		answer, refused, err := takeTail(x.answer([]byte("reply")), func(b []byte) error {
+		answer, refused, err := takeTail(x.encodeResponse([]byte("reply")), func(b []byte) error {
 			if late = append(late, string(b)); string(b) == "b" {
 				return full
 			}
