@@ -21,7 +21,7 @@ func (e *Endpoint) Post(node string, b []byte) bool {
 		return false
 	}
 	p.mu.Lock()
-	l := p.newest()
+	l := p.newestLink()
 	p.mu.Unlock()
 	if l == nil {
 		return false
@@ -38,8 +38,8 @@ func (e *Endpoint) Post(node string, b []byte) bool {
 // overhead.
 const maxDatagram = 1150
 
-// post sends the queued datagrams until the link is closed.
-func (l *link) post() {
+// sendDatagrams sends the queued datagrams until the link is closed.
+func (l *link) sendDatagrams() {
 	for {
 		select {
 		case b := <-l.posted:
@@ -54,8 +54,8 @@ func (l *link) post() {
 	}
 }
 
-// receive passes incoming datagrams to the callback until the link ends.
-func (l *link) receive(to func(Peer, []byte)) {
+// receiveDatagrams passes incoming datagrams to the callback until the link ends.
+func (l *link) receiveDatagrams(to func(Peer, []byte)) {
 	for {
 		b, err := l.conn.ReceiveDatagram(context.Background())
 		if err != nil {

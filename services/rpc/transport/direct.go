@@ -11,7 +11,7 @@ import (
 	"nodedb.internal/services/sql/value"
 )
 
-func resolve[T any](p *atomic.Pointer[T], service string) (T, error) {
+func loadService[T any](p *atomic.Pointer[T], service string) (T, error) {
 	if impl := p.Load(); impl != nil {
 		return *impl, nil
 	}
@@ -22,7 +22,7 @@ func resolve[T any](p *atomic.Pointer[T], service string) (T, error) {
 type directMembership struct{ l *Loopback }
 
 func (c directMembership) Watch(ctx context.Context, f func(*catalog.Snapshot) error) error {
-	m, err := resolve(&c.l.membership, "membership")
+	m, err := loadService(&c.l.membership, "membership")
 	if err != nil {
 		return err
 	}
@@ -30,7 +30,7 @@ func (c directMembership) Watch(ctx context.Context, f func(*catalog.Snapshot) e
 }
 
 func (c directMembership) Change(ctx context.Context, ch *catalog.Change) (uint64, error) {
-	m, err := resolve(&c.l.membership, "membership")
+	m, err := loadService(&c.l.membership, "membership")
 	if err != nil {
 		return 0, err
 	}
@@ -38,7 +38,7 @@ func (c directMembership) Change(ctx context.Context, ch *catalog.Change) (uint6
 }
 
 func (c directMembership) Timestamps(ctx context.Context, n int, oldest uint64) (uint64, error) {
-	m, err := resolve(&c.l.membership, "membership")
+	m, err := loadService(&c.l.membership, "membership")
 	if err != nil {
 		return 0, err
 	}
@@ -48,7 +48,7 @@ func (c directMembership) Timestamps(ctx context.Context, n int, oldest uint64) 
 // Horizon implements rpcclient.Horizon. It returns 0 if the service does not implement that
 // interface.
 func (c directMembership) Horizon(ctx context.Context) (uint64, error) {
-	m, err := resolve(&c.l.membership, "membership")
+	m, err := loadService(&c.l.membership, "membership")
 	if err != nil {
 		return 0, err
 	}
@@ -61,7 +61,7 @@ func (c directMembership) Horizon(ctx context.Context) (uint64, error) {
 type directStorage struct{ l *Loopback }
 
 func (c directStorage) Execute(ctx context.Context, req *wire.ExecuteRequest, sink func(*value.Batch) error) (*wire.ExecuteReply, error) {
-	s, err := resolve(&c.l.storage, "storage")
+	s, err := loadService(&c.l.storage, "storage")
 	if err != nil {
 		return nil, err
 	}
@@ -70,7 +70,7 @@ func (c directStorage) Execute(ctx context.Context, req *wire.ExecuteRequest, si
 
 // replicas returns the storage service as an rpcclient.Replicas.
 func (c directStorage) replicas() (rpcclient.Replicas, error) {
-	s, err := resolve(&c.l.storage, "storage")
+	s, err := loadService(&c.l.storage, "storage")
 	if err != nil {
 		return nil, err
 	}
@@ -99,7 +99,7 @@ func (c directStorage) Waits(ctx context.Context, w *wire.LockWaits) (wire.LockV
 type directGateway struct{ l *Loopback }
 
 func (c directGateway) Describe(ctx context.Context, req *rpcclient.DescribeRequest) (*rpcclient.Description, error) {
-	g, err := resolve(&c.l.gateway, "gateway")
+	g, err := loadService(&c.l.gateway, "gateway")
 	if err != nil {
 		return nil, err
 	}
@@ -107,7 +107,7 @@ func (c directGateway) Describe(ctx context.Context, req *rpcclient.DescribeRequ
 }
 
 func (c directGateway) Execute(ctx context.Context, req *rpcclient.GatewayRequest, sink rpcclient.Sink) (*rpcclient.Result, error) {
-	g, err := resolve(&c.l.gateway, "gateway")
+	g, err := loadService(&c.l.gateway, "gateway")
 	if err != nil {
 		return nil, err
 	}
@@ -115,7 +115,7 @@ func (c directGateway) Execute(ctx context.Context, req *rpcclient.GatewayReques
 }
 
 func (c directGateway) CopyData(ctx context.Context, req *rpcclient.CopyDataRequest) (*rpcclient.Result, error) {
-	g, err := resolve(&c.l.gateway, "gateway")
+	g, err := loadService(&c.l.gateway, "gateway")
 	if err != nil {
 		return nil, err
 	}
@@ -123,7 +123,7 @@ func (c directGateway) CopyData(ctx context.Context, req *rpcclient.CopyDataRequ
 }
 
 func (c directGateway) End(ctx context.Context, session *rpcclient.Session, commit bool) (*rpcclient.Result, error) {
-	g, err := resolve(&c.l.gateway, "gateway")
+	g, err := loadService(&c.l.gateway, "gateway")
 	if err != nil {
 		return nil, err
 	}
@@ -131,7 +131,7 @@ func (c directGateway) End(ctx context.Context, session *rpcclient.Session, comm
 }
 
 func (c directGateway) Close(ctx context.Context, session rpcclient.SessionID) error {
-	g, err := resolve(&c.l.gateway, "gateway")
+	g, err := loadService(&c.l.gateway, "gateway")
 	if err != nil {
 		return err
 	}
@@ -139,7 +139,7 @@ func (c directGateway) Close(ctx context.Context, session rpcclient.SessionID) e
 }
 
 func (c directGateway) Cancel(ctx context.Context, session rpcclient.SessionID) error {
-	g, err := resolve(&c.l.gateway, "gateway")
+	g, err := loadService(&c.l.gateway, "gateway")
 	if err != nil {
 		return err
 	}
@@ -147,7 +147,7 @@ func (c directGateway) Cancel(ctx context.Context, session rpcclient.SessionID) 
 }
 
 func (c directGateway) Keyspace(ctx context.Context, req *rpcclient.KeyspaceRequest) ([]byte, error) {
-	g, err := resolve(&c.l.gateway, "gateway")
+	g, err := loadService(&c.l.gateway, "gateway")
 	if err != nil {
 		return nil, err
 	}

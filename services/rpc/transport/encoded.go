@@ -44,14 +44,14 @@ func (c encodedConn) Call(ctx context.Context, m wire.Method, body []byte, part 
 		defer end()
 	}
 	stop := context.AfterFunc(ctx, func() {
-		f := x.frame(wire.Cancel, 0, rpcclient.AppendError(nil, context.Cause(ctx)))
+		f := x.encodeFrame(wire.Cancel, 0, rpcclient.AppendError(nil, context.Cause(ctx)))
 		cancel(rpcclient.DecodeError(f[wire.HeaderSize:]))
 	})
 	defer stop()
-	go c.run(serverCtx, x, x.frame(wire.Request, 0, body))
+	go c.serveCall(serverCtx, x, x.encodeFrame(wire.Request, 0, body))
 	var partErr error
 	for f := range x.frames {
-		h, body, err := split(f)
+		h, body, err := splitFrame(f)
 		switch {
 		case err != nil:
 			return nil, err
@@ -66,7 +66,7 @@ func (c encodedConn) Call(ctx context.Context, m wire.Method, body []byte, part 
 			partErr = part(body)
 		}
 		if partErr != nil {
-			x.credits <- x.frame(wire.Cancel, 0, rpcclient.AppendError(nil, partErr))
+			x.credits <- x.encodeFrame(wire.Cancel, 0, rpcclient.AppendError(nil, partErr))
 		} else {
 			x.credits <- nil
 		}
@@ -74,33 +74,33 @@ func (c encodedConn) Call(ctx context.Context, m wire.Method, body []byte, part 
 	return nil, dberr.New(dberr.ConnectionFailure, "the call ended without an answer")
 }
 
-// run is the server side of Call.
-func (c encodedConn) run(ctx context.Context, x *call, request []byte) {
+// serveCall is the server side of Call.
+func (c encodedConn) serveCall(ctx context.Context, x *call, request []byte) {
 	defer close(x.frames)
-	answer, err := c.answer(ctx, x, request)
+	answer, err := c.handleRequest(ctx, x, request)
 	if err == nil {
 		err = wire.CheckSize(answer, wire.MaxMessage)
 	}
 	if err != nil {
-		x.frames <- x.frame(wire.Failure, 0, rpcclient.AppendError(nil, err))
+		x.frames <- x.encodeFrame(wire.Failure, 0, rpcclient.AppendError(nil, err))
 		return
 	}
-	x.frames <- x.frame(wire.Response, 0, answer)
+	x.frames <- x.encodeFrame(wire.Response, 0, answer)
 }
 
-func (c encodedConn) answer(ctx context.Context, x *call, request []byte) (answer []byte, err error) {
+func (c encodedConn) handleRequest(ctx context.Context, x *call, request []byte) (answer []byte, err error) {
 	defer panics.Recover(&err)
-	h, body, err := split(request)
+	h, body, err := splitFrame(request)
 	if err != nil {
 		return nil, err
 	}
 	return c.serve(ctx, h.Method, body, func(p []byte) error {
-		x.frames <- x.frame(wire.Response, wire.FlagMore, p)
+		x.frames <- x.encodeFrame(wire.Response, wire.FlagMore, p)
 		credit := <-x.credits
 		if credit == nil {
 			return nil
 		}
-		_, body, err := split(credit)
+		_, body, err := splitFrame(credit)
 		if err != nil {
 			return err
 		}
@@ -126,15 +126,15 @@ func (l *Loopback) Server() *rpcclient.Server {
 	return s
 }
 
-// frame copies the header and body into a new buffer, so that the two ends share no memory.
-func (x *call) frame(t wire.FrameType, flags uint8, body []byte) []byte {
+// encodeFrame copies the header and body into a new buffer, so that the two ends share no memory.
+func (x *call) encodeFrame(t wire.FrameType, flags uint8, body []byte) []byte {
 	h := wire.Header{Length: uint32(len(body)), Type: t, Flags: flags, Method: x.method}
 	f := make([]byte, 0, wire.HeaderSize+len(body))
 	return append(h.Append(f), body...)
 }
 
-// split validates a frame and returns its header and body.
-func split(f []byte) (wire.Header, []byte, error) {
+// splitFrame validates a frame and returns its header and body.
+func splitFrame(f []byte) (wire.Header, []byte, error) {
 	h, err := wire.DecodeHeader(f)
 	if err != nil {
 		return h, nil, err

@@ -154,7 +154,7 @@ func Listen(cfg Config) (*Endpoint, error) {
 		udp.Close()
 		return nil, err
 	}
-	e.wg.Go(e.accept)
+	e.wg.Go(e.acceptLoop)
 	e.wg.Go(e.heartbeatLoop)
 	return e, nil
 }
@@ -202,7 +202,7 @@ func (e *Endpoint) KeepConnected(nodes []string) {
 func (e *Endpoint) Drain(ctx context.Context) error {
 	e.draining.Store(true)
 	for _, p := range e.allPeers() {
-		for _, l := range p.alive() {
+		for _, l := range p.currentLinks() {
 			l.session.Drain()
 		}
 	}
@@ -229,7 +229,7 @@ func (e *Endpoint) Close(ctx context.Context) error {
 	e.goAwayAll(ctx)
 	e.cancel()
 	for _, p := range e.allPeers() {
-		for _, l := range p.alive() {
+		for _, l := range p.currentLinks() {
 			l.session.Close(errClosing)
 		}
 	}
@@ -250,7 +250,7 @@ func (e *Endpoint) goAwayAll(ctx context.Context) {
 	defer cancel()
 	var all []*link
 	for _, p := range e.allPeers() {
-		all = append(all, p.alive()...)
+		all = append(all, p.currentLinks()...)
 	}
 	for _, l := range all {
 		l.session.GoAway()
@@ -276,8 +276,8 @@ func (e *Endpoint) spawn(f func()) bool {
 	return true
 }
 
-// peer returns the state of a node.
-func (e *Endpoint) peer(node string) *peer {
+// peerFor returns the state of a node.
+func (e *Endpoint) peerFor(node string) *peer {
 	e.mu.Lock()
 	defer e.mu.Unlock()
 	p := e.peers[node]
@@ -312,12 +312,12 @@ const attempts = 4
 // Call implements rpcclient.Conn. If no connection can be established, it fails with
 // CannotConnectNow, which means that nothing was executed.
 func (c *nodeConn) Call(ctx context.Context, m wire.Method, body []byte, part func([]byte) error) ([]byte, error) {
-	p := c.e.peer(c.node)
+	p := c.e.peerFor(c.node)
 	if connected, silent := p.state(); connected && silent >= c.e.cfg.Suspect && m.Class() == wire.Ordinary {
 		return nil, dberr.New(dberr.CannotConnectNow, "node %s has been unresponsive for %v", c.node, silent.Round(time.Millisecond))
 	}
 	for n := 0; ; n++ {
-		s, err := p.session(ctx)
+		s, err := p.sessionOrDial(ctx)
 		if err != nil {
 			return nil, err
 		}

@@ -91,7 +91,7 @@ func closeEndpoint(t testing.TB, e *Endpoint) {
 }
 
 // links returns how many connections e has to a node.
-func (e *Endpoint) links(node string) int { return len(e.peer(node).alive()) }
+func (e *Endpoint) links(node string) int { return len(e.peerFor(node).currentLinks()) }
 
 // until polls for a condition that has no event to wait for.
 func until(t testing.TB, what string, ok func() bool) {
@@ -387,8 +387,8 @@ func TestAPauseOfOnesOwnIsNobodysSilence(t *testing.T) {
 	b.vanish()
 	pulses := a.WatchPeers(time.Second)
 	defer pulses.Close()
-	p := a.peer("n2")
-	check := func(at time.Time, paused bool) { a.check(p, at, paused, []*PeerEvents{pulses}, nil) }
+	p := a.peerFor("n2")
+	check := func(at time.Time, paused bool) { a.checkPeer(p, at, paused, []*PeerEvents{pulses}, nil) }
 	now := time.Now()
 	check(now.Add(time.Hour), true)
 	check(now.Add(time.Hour+900*time.Millisecond), false)
@@ -525,7 +525,7 @@ func TestCutConnections(t *testing.T) {
 				return
 			}
 		}
-		for _, l := range a.peer("n2").alive() {
+		for _, l := range a.peerFor("n2").currentLinks() {
 			if n%3 == 0 {
 				l.session.GoAway()
 			} else {
@@ -578,7 +578,7 @@ func TestWhoOwesNothingIsNotSilent(t *testing.T) {
 		asked <- err
 	}
 	go ask()
-	p := a.peer("n2")
+	p := a.peerFor("n2")
 	heard := func() time.Time {
 		p.mu.Lock()
 		defer p.mu.Unlock()

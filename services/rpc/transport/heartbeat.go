@@ -89,7 +89,7 @@ func (s *PeerEvents) Close() {
 	}
 }
 
-func (s *PeerEvents) put(p PeerEvent) {
+func (s *PeerEvents) queueEvent(p PeerEvent) {
 	s.mu.Lock()
 	defer s.mu.Unlock()
 	if _, waits := s.pending[p.Node]; waits {
@@ -129,12 +129,12 @@ func (e *Endpoint) UnresponsiveFor(node string) (time.Duration, bool) {
 	}
 	p.mu.Lock()
 	defer p.mu.Unlock()
-	return p.silent(time.Now()), !p.heard.IsZero()
+	return p.unresponsiveFor(time.Now()), !p.heard.IsZero()
 }
 
-// silent returns how long the node has been unresponsive while this process was listening, or 0 if
+// unresponsiveFor returns how long the node has been unresponsive while this process was listening, or 0 if
 // nothing was ever received from it. The caller must hold mu.
-func (p *peer) silent(now time.Time) time.Duration {
+func (p *peer) unresponsiveFor(now time.Time) time.Duration {
 	switch {
 	case p.heard.IsZero():
 		return 0
@@ -146,7 +146,7 @@ func (p *peer) silent(now time.Time) time.Duration {
 
 // readHeartbeats reads the heartbeats of a link.
 func (e *Endpoint) readHeartbeats(l *link, r *bufio.Reader) {
-	p := e.peer(l.peer.Node)
+	p := e.peerFor(l.peer.Node)
 	var head [wire.HeaderSize]byte
 	for {
 		if _, err := io.ReadFull(r, head[:]); err != nil {
@@ -192,7 +192,7 @@ func (e *Endpoint) heartbeatLoop() {
 		}
 		e.mu.Unlock()
 		for _, p := range e.allPeers() {
-			e.check(p, now, paused, subs, frame)
+			e.checkPeer(p, now, paused, subs, frame)
 		}
 	}
 }
@@ -220,8 +220,8 @@ func (p *peer) isIdle() bool {
 	return !waiting
 }
 
-// check does the periodic heartbeat work for one peer.
-func (e *Endpoint) check(p *peer, now time.Time, paused bool, subs []*PeerEvents, frame []byte) {
+// checkPeer does the periodic heartbeat work for one peer.
+func (e *Endpoint) checkPeer(p *peer, now time.Time, paused bool, subs []*PeerEvents, frame []byte) {
 	e.mu.Lock()
 	kept := e.kept[p.node]
 	e.mu.Unlock()
@@ -230,20 +230,20 @@ func (e *Endpoint) check(p *peer, now time.Time, paused bool, subs []*PeerEvents
 	if paused || p.isIdle() {
 		p.resumed = now // restart the timeout, because this process was paused or expected nothing
 	}
-	silent := p.silent(now)
+	silent := p.unresponsiveFor(now)
 	for _, s := range subs {
 		told, silence := p.told[s]
 		switch {
 		case !silence && silent > s.after:
 			p.told[s] = now
 			e.counters.silences.Add(1)
-			s.put(PeerEvent{p.node, p.epoch, silent})
+			s.queueEvent(PeerEvent{p.node, p.epoch, silent})
 		case silence && p.heard.After(told):
 			delete(p.told, s)
-			s.put(PeerEvent{Node: p.node, Epoch: p.epoch})
+			s.queueEvent(PeerEvent{Node: p.node, Epoch: p.epoch})
 		}
 	}
-	if kept && !p.dialing && p.current() == nil {
+	if kept && !p.dialing && p.currentSession() == nil {
 		_ = p.startDial() // on failure, a later tick retries
 	}
 	links := slices.Clone(p.links)

@@ -38,7 +38,7 @@ func rawDial(t *testing.T, m *mesh, to *Endpoint, node string) *rawLink {
 	}
 	tr := &quic.Transport{Conn: udp}
 	t.Cleanup(func() { tr.Close(); udp.Close() })
-	conn, err := tr.Dial(t.Context(), to.Addr(), strict(credentials(t, m.ca, node).Client()), to.quicConfig())
+	conn, err := tr.Dial(t.Context(), to.Addr(), strictTLSConfig(credentials(t, m.ca, node).Client()), to.quicConfig())
 	if err != nil {
 		t.Fatal(err)
 	}
@@ -199,7 +199,7 @@ func TestOtherProtocolsAreRefused(t *testing.T) {
 		},
 		"another's protocol": func(c *tls.Config) { c.NextProtos = []string{"h3"} },
 	} {
-		c := strict(credentials(t, m.ca, "n2").Client())
+		c := strictTLSConfig(credentials(t, m.ca, "n2").Client())
 		change(c)
 		ctx, cancel := context.WithTimeout(t.Context(), 10*time.Second)
 		conn, err := quic.DialAddr(ctx, a.Addr().String(), c, a.quicConfig())

@@ -69,13 +69,13 @@ func (e *Endpoint) serverTLS() *tls.Config {
 					c = inner
 				}
 			}
-			return strict(c), nil
+			return strictTLSConfig(c), nil
 		},
 	}
 }
 
-// strict returns a copy of c that requires TLS 1.3 and NodeDB's ALPN protocol.
-func strict(c *tls.Config) *tls.Config {
+// strictTLSConfig returns a copy of c that requires TLS 1.3 and NodeDB's ALPN protocol.
+func strictTLSConfig(c *tls.Config) *tls.Config {
 	c = c.Clone()
 	c.MinVersion = tls.VersionTLS13
 	c.NextProtos = []string{ALPN}
@@ -104,8 +104,8 @@ func (s stream) TryWrite(p []byte) (bool, error) {
 	return err == nil, err
 }
 
-// accept accepts connections until the endpoint closes.
-func (e *Endpoint) accept() {
+// acceptLoop accepts connections until the endpoint closes.
+func (e *Endpoint) acceptLoop() {
 	for {
 		conn, err := e.listener.Accept(e.ctx)
 		if err != nil {
@@ -122,10 +122,10 @@ func (e *Endpoint) accept() {
 			defer func() { <-e.places }()
 			ctx, cancel := context.WithTimeout(e.ctx, acceptTimeout)
 			defer cancel()
-			if err := e.accepted(ctx, conn); err != nil {
+			if err := e.setUpAccepted(ctx, conn); err != nil {
 				e.counters.refused.Add(1)
 				e.cfg.Logger.Warn("connection refused", "from", conn.RemoteAddr(), "error", err)
-				conn.CloseWithError(codeRefused, short(err))
+				conn.CloseWithError(codeRefused, truncateError(err))
 			}
 		})
 	}
@@ -139,9 +139,9 @@ const (
 	codeBroken  quic.ApplicationErrorCode = 2
 )
 
-func short(err error) string { return fmt.Sprintf("%.200s", err.Error()) }
+func truncateError(err error) string { return fmt.Sprintf("%.200s", err.Error()) }
 
-func (e *Endpoint) accepted(ctx context.Context, conn *quic.Conn) error {
+func (e *Endpoint) setUpAccepted(ctx context.Context, conn *quic.Conn) error {
 	role, node, err := e.cfg.Credentials.Identify(conn.ConnectionState().TLS)
 	if err != nil {
 		return err
@@ -155,7 +155,7 @@ func (e *Endpoint) accepted(ctx context.Context, conn *quic.Conn) error {
 			return err
 		}
 	}
-	return e.greet(ctx, conn, Peer{Role: role, Node: node}, all, false)
+	return e.exchangeGreetings(ctx, conn, Peer{Role: role, Node: node}, all, false)
 }
 
 // errOtherVersion is returned when a node uses a different protocol version.
@@ -174,21 +174,21 @@ func (e *Endpoint) dial(ctx context.Context, node string) error {
 	if err != nil {
 		return err
 	}
-	conn, err := e.quic.Dial(ctx, addr, strict(e.cfg.Credentials.Client()), e.quicConfig())
+	conn, err := e.quic.Dial(ctx, addr, strictTLSConfig(e.cfg.Credentials.Client()), e.quicConfig())
 	if refused := (*quic.TransportError)(nil); errors.As(err, &refused) && refused.ErrorCode == noCommonProtocol {
 		err = errOtherVersion
 	}
 	if err != nil {
 		return fmt.Errorf("dial %s at %s: %w", node, host, err)
 	}
-	if err := e.dialed(ctx, conn, node); err != nil {
-		conn.CloseWithError(codeRefused, short(err))
+	if err := e.setUpDialed(ctx, conn, node); err != nil {
+		conn.CloseWithError(codeRefused, truncateError(err))
 		return fmt.Errorf("dial %s at %s: %w", node, host, err)
 	}
 	return nil
 }
 
-func (e *Endpoint) dialed(ctx context.Context, conn *quic.Conn, node string) error {
+func (e *Endpoint) setUpDialed(ctx context.Context, conn *quic.Conn, node string) error {
 	role, found, err := e.cfg.Credentials.Identify(conn.ConnectionState().TLS)
 	if err != nil {
 		return err
@@ -202,12 +202,12 @@ func (e *Endpoint) dialed(ctx context.Context, conn *quic.Conn, node string) err
 			return err
 		}
 	}
-	return e.greet(ctx, conn, Peer{Role: role, Node: node}, all, true)
+	return e.exchangeGreetings(ctx, conn, Peer{Role: role, Node: node}, all, true)
 }
 
-// greet exchanges greetings and adds the connection to the peer's links. The dialer greets first,
+// exchangeGreetings exchanges greetings and adds the connection to the peer's links. The dialer greets first,
 // so a rejected dialer never receives a greeting and sends no requests.
-func (e *Endpoint) greet(ctx context.Context, conn *quic.Conn, peer Peer, all [streams]*quic.Stream, dialer bool) error {
+func (e *Endpoint) exchangeGreetings(ctx context.Context, conn *quic.Conn, peer Peer, all [streams]*quic.Stream, dialer bool) error {
 	control := all[controlStream]
 	if t, ok := ctx.Deadline(); ok {
 		control.SetDeadline(t)
@@ -232,7 +232,7 @@ func (e *Endpoint) greet(ctx context.Context, conn *quic.Conn, peer Peer, all [s
 	}
 	peer.Epoch = greeting.Epoch
 	if !dialer {
-		if err := e.peer(peer.Node).checkEpoch(peer.Epoch); err != nil {
+		if err := e.peerFor(peer.Node).checkEpoch(peer.Epoch); err != nil {
 			return err
 		}
 		if err := say(); err != nil {
@@ -244,7 +244,7 @@ func (e *Endpoint) greet(ctx context.Context, conn *quic.Conn, peer Peer, all [s
 	if s := conn.ConnectionState().SupportsDatagrams; s.Local && s.Remote {
 		l.posted = make(chan []byte, maxPosted)
 	}
-	return e.peer(peer.Node).add(l, func() {
+	return e.peerFor(peer.Node).addLink(l, func() {
 		l.session = mux.New(
 			mux.Streams{Small: stream{all[smallStream]}, Bulk: stream{all[bulkStream]}, Snapshot: stream{all[snapshotStream]}},
 			mux.Config{
@@ -258,8 +258,8 @@ func (e *Endpoint) greet(ctx context.Context, conn *quic.Conn, peer Peer, all [s
 		e.wg.Go(func() { e.readHeartbeats(l, r) })
 		e.wg.Go(func() { e.cleanUpLink(l) })
 		if l.posted != nil {
-			e.wg.Go(l.post)
-			e.wg.Go(func() { l.receive(e.cfg.Datagram) })
+			e.wg.Go(l.sendDatagrams)
+			e.wg.Go(func() { l.receiveDatagrams(e.cfg.Datagram) })
 		}
 		if e.draining.Load() {
 			l.session.Drain()
@@ -293,14 +293,14 @@ func (l *link) close(err error) {
 	if errors.Is(err, errBroken) {
 		code = codeBroken
 	}
-	l.conn.CloseWithError(code, short(err))
+	l.conn.CloseWithError(code, truncateError(err))
 }
 
 // cleanUpLink waits for a link to end and then cleans up.
 func (e *Endpoint) cleanUpLink(l *link) {
 	<-l.session.Done()
-	e.peer(l.peer.Node).remove(l)
-	e.counters.closed(l.conn.ConnectionStats())
+	e.peerFor(l.peer.Node).removeLink(l)
+	e.counters.addClosedConn(l.conn.ConnectionStats())
 	e.cfg.Logger.Info("connection ended", "node", l.peer.Node, "error", l.session.Err())
 	l.session.Wait()
 }

@@ -102,8 +102,8 @@ func (l *Loopback) Gateway() rpcclient.Gateway {
 	return directGateway{l}
 }
 
-// encoded returns a connection from the process to itself that encodes every message.
-func (l *Loopback) encoded() encodedConn {
+// newEncodedConn returns a connection from the process to itself that encodes every message.
+func (l *Loopback) newEncodedConn() encodedConn {
 	return encodedConn{func(ctx context.Context, m wire.Method, body []byte, part func([]byte) error) ([]byte, error) {
 		return l.Server().Serve(ctx, m, body, part)
 	}}
@@ -112,7 +112,7 @@ func (l *Loopback) encoded() encodedConn {
 // Conn returns the connection that this process's clients use.
 func (l *Loopback) Conn() rpcclient.Conn {
 	if l.intercept != nil {
-		return l.intercept(l.encoded())
+		return l.intercept(l.newEncodedConn())
 	}
-	return l.encoded()
+	return l.newEncodedConn()
 }

@@ -20,7 +20,7 @@ type counters struct {
 	packetBytesIn, packetBytesOut     uint64
 }
 
-func (c *counters) closed(s quic.ConnectionStats) {
+func (c *counters) addClosedConn(s quic.ConnectionStats) {
 	c.mu.Lock()
 	defer c.mu.Unlock()
 	c.packetsIn += s.PacketsReceived
@@ -36,27 +36,27 @@ type metric struct {
 	label []string
 }
 
-func gauge(name, help string) metric {
+func newGauge(name, help string) metric {
 	return metric{prometheus.NewDesc("nodedb_transport_"+name, help, nil, nil), prometheus.GaugeValue, nil}
 }
 
-func counter(name, help string, labels ...string) metric {
+func newCounter(name, help string, labels ...string) metric {
 	return metric{prometheus.NewDesc("nodedb_transport_"+name, help, labels, nil), prometheus.CounterValue, labels}
 }
 
 var (
-	mConnections = gauge("connections", "Open connections to other processes.")
-	mInFlight    = gauge("requests_in_flight", "Requests sent by this process that are waiting for a response.")
-	mFrames      = counter("frames_total", "Transport frames exchanged with other processes.", "direction")
-	mBytes       = counter("bytes_total", "Bytes of transport frames exchanged with other processes.", "direction")
-	mWrites      = counter("writes_total", "Write calls used to send transport frames.")
-	mPackets     = counter("packets_total", "QUIC packets exchanged with other processes.", "direction")
-	mPacketBytes = counter("packet_bytes_total", "Bytes of QUIC packets, excluding UDP and IP headers.", "direction")
-	mLost        = counter("packets_lost_total", "QUIC packets that were lost.")
-	mDials       = counter("dials_total", "Attempts to connect to other processes.")
-	mDialsFailed = counter("dials_failed_total", "Failed attempts to connect to other processes.")
-	mRefused     = counter("refused_total", "Incoming connections from other processes that were refused.")
-	mSilences    = counter("silences_total", "Notifications to subscribers in this process that a node has become unresponsive.")
+	mConnections = newGauge("connections", "Open connections to other processes.")
+	mInFlight    = newGauge("requests_in_flight", "Requests sent by this process that are waiting for a response.")
+	mFrames      = newCounter("frames_total", "Transport frames exchanged with other processes.", "direction")
+	mBytes       = newCounter("bytes_total", "Bytes of transport frames exchanged with other processes.", "direction")
+	mWrites      = newCounter("writes_total", "Write calls used to send transport frames.")
+	mPackets     = newCounter("packets_total", "QUIC packets exchanged with other processes.", "direction")
+	mPacketBytes = newCounter("packet_bytes_total", "Bytes of QUIC packets, excluding UDP and IP headers.", "direction")
+	mLost        = newCounter("packets_lost_total", "QUIC packets that were lost.")
+	mDials       = newCounter("dials_total", "Attempts to connect to other processes.")
+	mDialsFailed = newCounter("dials_failed_total", "Failed attempts to connect to other processes.")
+	mRefused     = newCounter("refused_total", "Incoming connections from other processes that were refused.")
+	mSilences    = newCounter("silences_total", "Notifications to subscribers in this process that a node has become unresponsive.")
 
 	allMetrics = []metric{mConnections, mInFlight, mFrames, mBytes, mWrites, mPackets, mPacketBytes, mLost, mDials, mDialsFailed, mRefused, mSilences}
 )
@@ -99,7 +99,7 @@ func (e *Endpoint) Collect(ch chan<- prometheus.Metric) {
 	c.mu.Unlock()
 	links, inFlight := 0, 0
 	for _, p := range e.allPeers() {
-		for _, l := range p.alive() {
+		for _, l := range p.currentLinks() {
 			links++
 			inFlight += l.session.InFlight()
 			s := l.conn.ConnectionStats()

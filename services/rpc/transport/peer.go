@@ -52,13 +52,13 @@ func newPeer(e *Endpoint, node string) *peer {
 	return &peer{e: e, node: node, changed: make(chan struct{}), told: map[*PeerEvents]time.Time{}}
 }
 
-// session returns the newest usable session, or dials. A call to a node that has disconnected or
+// sessionOrDial returns the newest usable session, or dials. A call to a node that has disconnected or
 // could not be reached fails immediately, so that the caller can try another node. A retry succeeds
 // once the node is back.
-func (p *peer) session(ctx context.Context) (*mux.Session, error) {
+func (p *peer) sessionOrDial(ctx context.Context) (*mux.Session, error) {
 	for {
 		p.mu.Lock()
-		if s := p.current(); s != nil {
+		if s := p.currentSession(); s != nil {
 			p.mu.Unlock()
 			return s, nil
 		}
@@ -83,16 +83,16 @@ func (p *peer) session(ctx context.Context) (*mux.Session, error) {
 	}
 }
 
-// current returns the newest session that takes calls. The caller must hold mu.
-func (p *peer) current() *mux.Session {
-	if l := p.newest(); l != nil {
+// currentSession returns the newest session that takes calls. The caller must hold mu.
+func (p *peer) currentSession() *mux.Session {
+	if l := p.newestLink(); l != nil {
 		return l.session
 	}
 	return nil
 }
 
-// newest returns the newest link that takes calls. The caller must hold mu.
-func (p *peer) newest() *link {
+// newestLink returns the newest link that takes calls. The caller must hold mu.
+func (p *peer) newestLink() *link {
 	for _, l := range slices.Backward(p.links) {
 		if l.session.Err() == nil && !l.session.Leaving() {
 			return l
@@ -126,7 +126,7 @@ func (p *peer) startDial() error {
 			p.retry = time.Now().Add(backoff.Delay(p.redials, minBackoff, maxBackoff))
 			p.redials++
 		}
-		p.signal()
+		p.wakeWaiters()
 	})
 	if !p.dialing {
 		return errClosing
@@ -135,8 +135,8 @@ func (p *peer) startDial() error {
 	return nil
 }
 
-// signal wakes the goroutines that wait for a change. The caller must hold mu.
-func (p *peer) signal() {
+// wakeWaiters wakes the goroutines that wait for a change. The caller must hold mu.
+func (p *peer) wakeWaiters() {
 	close(p.changed)
 	p.changed = make(chan struct{})
 }
@@ -145,12 +145,12 @@ func (p *peer) signal() {
 func (p *peer) checkEpoch(epoch uint64) error {
 	p.mu.Lock()
 	defer p.mu.Unlock()
-	return p.check(epoch)
+	return p.checkEpochLocked(epoch)
 }
 
-// check rejects a connection if its boot epoch is stale or the endpoint is closing. The caller must
+// checkEpochLocked rejects a connection if its boot epoch is stale or the endpoint is closing. The caller must
 // hold mu.
-func (p *peer) check(epoch uint64) error {
+func (p *peer) checkEpochLocked(epoch uint64) error {
 	if epoch < p.epoch {
 		return fmt.Errorf("stale boot epoch %d of node %s: epoch %d was already seen", epoch, p.node, p.epoch)
 	}
@@ -160,11 +160,11 @@ func (p *peer) check(epoch uint64) error {
 	return nil
 }
 
-// add registers l as a link and calls start to create its session.
-func (p *peer) add(l *link, start func()) error {
+// addLink registers l as a link and calls start to create its session.
+func (p *peer) addLink(l *link, start func()) error {
 	p.mu.Lock()
 	defer p.mu.Unlock()
-	if err := p.check(l.peer.Epoch); err != nil {
+	if err := p.checkEpochLocked(l.peer.Epoch); err != nil {
 		return err
 	}
 	old := slices.Clone(p.links)
@@ -183,22 +183,22 @@ func (p *peer) add(l *link, start func()) error {
 		}
 	}
 	p.e.cfg.Logger.Info("connected", "node", p.node, "role", l.peer.Role, "epoch", l.peer.Epoch, "address", l.conn.RemoteAddr())
-	p.signal()
+	p.wakeWaiters()
 	return nil
 }
 
-func (p *peer) remove(l *link) {
+func (p *peer) removeLink(l *link) {
 	p.mu.Lock()
 	defer p.mu.Unlock()
 	p.links = slices.DeleteFunc(p.links, func(o *link) bool { return o == l })
 	if len(p.links) == 0 {
 		p.failed = l.session.Err()
 	}
-	p.signal()
+	p.wakeWaiters()
 }
 
-// alive returns the peer's current links.
-func (p *peer) alive() []*link {
+// currentLinks returns the peer's current links.
+func (p *peer) currentLinks() []*link {
 	p.mu.Lock()
 	defer p.mu.Unlock()
 	return slices.Clone(p.links)
@@ -208,7 +208,7 @@ func (p *peer) alive() []*link {
 func (p *peer) state() (connected bool, silent time.Duration) {
 	p.mu.Lock()
 	defer p.mu.Unlock()
-	return p.current() != nil, p.silent(time.Now())
+	return p.currentSession() != nil, p.unresponsiveFor(time.Now())
 }
 
 // resolveUDP resolves host:port. It prefers IPv4, which the socket can reach unless it is bound to
