@@ -44,7 +44,7 @@ func (s *Session) Call(ctx context.Context, m wire.Method, body []byte, part fun
 	if err := wire.CheckSize(body, m.MaxRequest()); err != nil {
 		return nil, err
 	}
-	c, err := s.acquire(ctx, m.Class())
+	c, err := s.acquireSlot(ctx, m.Class())
 	if err != nil {
 		return nil, err
 	}
@@ -56,15 +56,15 @@ func (s *Session) Call(ctx context.Context, m wire.Method, body []byte, part fun
 		ms := min(max((time.Until(t)+time.Millisecond-1).Milliseconds(), 1), math.MaxUint32)
 		prefix = binary.LittleEndian.AppendUint32(prefix, uint32(ms))
 	}
-	w := s.route(c.class, len(body))
+	w := s.chooseStream(c.class, len(body))
 	began, err := sendMessage(ctx, w, h, prefix, body)
 	switch {
 	case err == nil:
-		return s.await(ctx, w, c, m, part)
+		return s.awaitResponse(ctx, w, c, m, part)
 	case !began:
-		s.release(c)
+		s.releaseUnsent(c)
 	default: // the server has only part of the request and will not run it
-		s.cancel(w, c, m, 0, err)
+		s.sendCancel(w, c, m, 0, err)
 		s.abandonCall(c)
 	}
 	if ctx.Err() != nil {
@@ -73,8 +73,8 @@ func (s *Session) Call(ctx context.Context, m wire.Method, body []byte, part fun
 	return nil, s.notSent()
 }
 
-// acquire reserves a call slot of the given class.
-func (s *Session) acquire(ctx context.Context, class wire.Class) (*call, error) {
+// acquireSlot reserves a call slot of the given class.
+func (s *Session) acquireSlot(ctx context.Context, class wire.Class) (*call, error) {
 	if ctx.Err() != nil {
 		return nil, CanceledError(ctx)
 	}
@@ -91,7 +91,7 @@ func (s *Session) acquire(ctx context.Context, class wire.Class) (*call, error) 
 			return nil, s.notSent()
 		}
 	}
-	if err := s.begin(class); err != nil {
+	if err := s.beginCall(class); err != nil {
 		<-s.taken[class]
 		return nil, err
 	}
@@ -100,8 +100,8 @@ func (s *Session) acquire(ctx context.Context, class wire.Class) (*call, error) 
 	if c == nil {
 		s.callsMu.Unlock()
 		<-s.taken[class]
-		s.ended()
-		return nil, busy("requests that wait")
+		s.endCall()
+		return nil, busyError("requests that wait")
 	}
 	c.id += slotMask + 1
 	c.open, c.orphaned, c.waits, c.ctx = true, false, false, ctx
@@ -110,22 +110,22 @@ func (s *Session) acquire(ctx context.Context, class wire.Class) (*call, error) 
 	}
 	s.callsMu.Unlock()
 	if s.Err() != nil {
-		s.release(c)
+		s.releaseUnsent(c)
 		return nil, s.notSent()
 	}
 	return c, nil
 }
 
-// release frees a slot whose request was not sent.
-func (s *Session) release(c *call) {
+// releaseUnsent frees a slot whose request was not sent.
+func (s *Session) releaseUnsent(c *call) {
 	s.callsMu.Lock()
 	c.open = false
 	s.callsMu.Unlock()
-	s.vacate(c)
+	s.freeSlot(c)
 }
 
-// vacate returns a slot to the free list.
-func (s *Session) vacate(c *call) {
+// freeSlot returns a slot to the free list.
+func (s *Session) freeSlot(c *call) {
 	s.callsMu.Lock()
 	s.free[c.class] = append(s.free[c.class], c)
 	waits := c.waits
@@ -134,7 +134,7 @@ func (s *Session) vacate(c *call) {
 	if !waits {
 		<-s.taken[c.class]
 	}
-	s.ended()
+	s.endCall()
 }
 
 // notSent returns the error for a request that was not sent and can be retried elsewhere.
@@ -142,8 +142,8 @@ func (s *Session) notSent() error {
 	return dberr.Wrap(ErrNotSent, dberr.CannotConnectNow, "the connection is closing")
 }
 
-// await waits for the response to a call and returns it.
-func (s *Session) await(ctx context.Context, w *writer, c *call, m wire.Method, part func([]byte) error) ([]byte, error) {
+// awaitResponse waits for the response to a call and returns it.
+func (s *Session) awaitResponse(ctx context.Context, w *writer, c *call, m wire.Method, part func([]byte) error) ([]byte, error) {
 	var partErr error
 	var late *time.Timer
 	var tooLate <-chan time.Time
@@ -153,10 +153,10 @@ func (s *Session) await(ctx context.Context, w *writer, c *call, m wire.Method, 
 		select {
 		case e = <-c.events:
 		case <-canceled:
-			s.cancel(w, c, m, 0, context.Cause(ctx))
+			s.sendCancel(w, c, m, 0, context.Cause(ctx))
 			canceled = nil
 			if c.class == wire.Raft || s.cfg.Grace <= 0 {
-				if !s.orphan(c) {
+				if !s.markOrphaned(c) {
 					continue
 				}
 				return nil, CanceledError(ctx)
@@ -166,7 +166,7 @@ func (s *Session) await(ctx context.Context, w *writer, c *call, m wire.Method, 
 			tooLate = late.C
 			continue
 		case <-tooLate:
-			if !s.orphan(c) {
+			if !s.markOrphaned(c) {
 				tooLate = nil
 				continue
 			}
@@ -183,16 +183,16 @@ func (s *Session) await(ctx context.Context, w *writer, c *call, m wire.Method, 
 			if partErr == nil && part != nil {
 				partErr = part(e.body)
 			}
-			s.credit(w, c, m, partErr)
+			s.sendCredit(w, c, m, partErr)
 		case e.kind == wire.Response:
-			s.vacate(c)
+			s.freeSlot(c)
 			return e.body, nil
 		case e.kind == 0:
-			s.cancel(w, c, m, 0, errTooMuch)
+			s.sendCancel(w, c, m, 0, errTooMuch)
 			s.abandonCall(c)
 			return nil, errTooMuch
 		default:
-			s.vacate(c)
+			s.freeSlot(c)
 			if partErr != nil {
 				return nil, partErr
 			}
@@ -224,35 +224,35 @@ func CanceledError(ctx context.Context) error {
 	return dberr.Wrap(context.Cause(ctx), code, "the call was canceled")
 }
 
-// cancel tells the server why the call is cancelled. It uses the request's stream, so that it
+// sendCancel tells the server why the call is cancelled. It uses the request's stream, so that it
 // cannot overtake the request.
-func (s *Session) cancel(w *writer, c *call, m wire.Method, flags uint8, why error) {
+func (s *Session) sendCancel(w *writer, c *call, m wire.Method, flags uint8, why error) {
 	h := wire.Header{Type: wire.Cancel, Flags: flags, Method: m, Request: c.id}
-	if err := w.force(h, clip(rpcclient.AppendError(nil, why), why)); err != nil {
-		s.fail(err)
+	if err := w.forceSend(h, truncateEncodedError(rpcclient.AppendError(nil, why), why)); err != nil {
+		s.closeOnViolation(err)
 	}
 }
 
-// credit requests the next part of a response. If refused is not nil, it sends that error instead.
-func (s *Session) credit(w *writer, c *call, m wire.Method, refused error) {
+// sendCredit requests the next part of a response. If refused is not nil, it sends that error instead.
+func (s *Session) sendCredit(w *writer, c *call, m wire.Method, refused error) {
 	if refused != nil {
-		s.cancel(w, c, m, wire.FlagMore, refused)
+		s.sendCancel(w, c, m, wire.FlagMore, refused)
 		return
 	}
-	if err := w.force(wire.Header{Type: wire.Credit, Method: m, Request: c.id}, nil); err != nil {
-		s.fail(err)
+	if err := w.forceSend(wire.Header{Type: wire.Credit, Method: m, Request: c.id}, nil); err != nil {
+		s.closeOnViolation(err)
 	}
 }
 
-// fail closes the session if err is a protocol violation.
-func (s *Session) fail(err error) {
+// closeOnViolation closes the session if err is a protocol violation.
+func (s *Session) closeOnViolation(err error) {
 	if errors.Is(err, dberr.ProtocolViolation) {
 		s.Close(err)
 	}
 }
 
-// clip returns b, the encoding of err, or a shortened encoding if b does not fit into one frame.
-func clip(b []byte, err error) []byte {
+// truncateEncodedError returns b, the encoding of err, or a shortened encoding if b does not fit into one frame.
+func truncateEncodedError(b []byte, err error) []byte {
 	if len(b) <= wire.MaxChunk {
 		return b
 	}
@@ -260,8 +260,8 @@ func clip(b []byte, err error) []byte {
 	return rpcclient.AppendError(nil, dberr.New(e.Code, "%.2000s", e.Message))
 }
 
-// orphan stops waiting for a call's response. It returns false if the response has already arrived.
-func (s *Session) orphan(c *call) bool {
+// markOrphaned stops waiting for a call's response. It returns false if the response has already arrived.
+func (s *Session) markOrphaned(c *call) bool {
 	s.callsMu.Lock()
 	defer s.callsMu.Unlock()
 	if !c.open {
@@ -277,7 +277,7 @@ func (s *Session) orphan(c *call) bool {
 
 // abandonCall abandons a call, whether or not its response has arrived.
 func (s *Session) abandonCall(c *call) {
-	if s.orphan(c) {
+	if s.markOrphaned(c) {
 		return
 	}
 	for e := range c.events {
@@ -285,7 +285,7 @@ func (s *Session) abandonCall(c *call) {
 			break
 		}
 	}
-	s.vacate(c)
+	s.freeSlot(c)
 }
 
 var errTooMuch = dberr.New(dberr.ConnectionFailure, "the answer was dropped: incomplete answers of more than %d bytes", BufferLimit)
@@ -299,12 +299,12 @@ func (s *Session) handleResponse(f *frames, h wire.Header, w *writer) error {
 	c.partial, c.via = nil, w
 	s.callsMu.Unlock()
 	if !ok {
-		return violation("an answer to a request that was not sent")
+		return violationError("an answer to a request that was not sent")
 	}
 	if dropping {
-		return s.drop(f, c, h)
+		return s.dropOversizedFrame(f, c, h)
 	}
-	body, err := f.body(partial, h)
+	body, err := f.readBody(partial, h)
 	if err != nil {
 		return err
 	}
@@ -314,7 +314,7 @@ func (s *Session) handleResponse(f *frames, h wire.Header, w *writer) error {
 		limit = wire.MaxPart
 	}
 	if len(body) > limit {
-		return violation("an answer of more than %d bytes", limit)
+		return violationError("an answer of more than %d bytes", limit)
 	}
 	s.callsMu.Lock()
 	var free bool
@@ -330,7 +330,7 @@ func (s *Session) handleResponse(f *frames, h wire.Header, w *writer) error {
 	}
 	s.callsMu.Unlock()
 	if free {
-		s.vacate(c)
+		s.freeSlot(c)
 	}
 	return err
 }
@@ -352,9 +352,9 @@ func (s *Session) bufferResponse(c *call, body []byte, more int) error {
 	return c.deliver(event{})
 }
 
-// drop discards a frame of a response that exceeded BufferLimit.
-func (s *Session) drop(f *frames, c *call, h wire.Header) error {
-	if err := f.skip(h); err != nil || h.Flags&wire.FlagChunk != 0 {
+// dropOversizedFrame discards a frame of a response that exceeded BufferLimit.
+func (s *Session) dropOversizedFrame(f *frames, c *call, h wire.Header) error {
+	if err := f.skipBody(h); err != nil || h.Flags&wire.FlagChunk != 0 {
 		return err
 	}
 	s.callsMu.Lock()
@@ -369,7 +369,7 @@ func (s *Session) drop(f *frames, c *call, h wire.Header) error {
 	}
 	s.callsMu.Unlock()
 	if free {
-		s.vacate(c)
+		s.freeSlot(c)
 	}
 	return err
 }
@@ -380,6 +380,6 @@ func (c *call) deliver(e event) error {
 	case c.events <- e:
 		return nil
 	default:
-		return violation("parts that were not asked for")
+		return violationError("parts that were not asked for")
 	}
 }

@@ -60,7 +60,7 @@ func (c *requestContext) Done() <-chan struct{} {
 		if c.err != nil {
 			close(c.done)
 		}
-		c.arm()
+		c.startTimer()
 	}
 	return c.done
 }
@@ -78,7 +78,7 @@ func (c *requestContext) AfterFunc(f func()) (stop func() bool) {
 	}
 	key := &f
 	c.after[key] = struct{}{}
-	c.arm()
+	c.startTimer()
 	return func() bool {
 		c.mu.Lock()
 		defer c.mu.Unlock()
@@ -88,8 +88,8 @@ func (c *requestContext) AfterFunc(f func()) (stop func() bool) {
 	}
 }
 
-// arm starts the timer of the deadline. The caller must hold mu.
-func (c *requestContext) arm() {
+// startTimer starts the timer of the deadline. The caller must hold mu.
+func (c *requestContext) startTimer() {
 	if c.timer == nil && c.err == nil && !c.deadline.IsZero() {
 		c.timer = time.AfterFunc(time.Until(c.deadline), func() { c.cancel(context.DeadlineExceeded) })
 	}

@@ -22,9 +22,9 @@ type away struct {
 	peerDone bool          // the peer has sent its final GoAway
 }
 
-// begin counts a request that is about to be sent. It fails if the session may not send such a
+// beginCall counts a request that is about to be sent. It fails if the session may not send such a
 // request.
-func (s *Session) begin(class wire.Class) error {
+func (s *Session) beginCall(class wire.Class) error {
 	s.awayMu.Lock()
 	defer s.awayMu.Unlock()
 	if s.leaving {
@@ -38,8 +38,8 @@ func (s *Session) begin(class wire.Class) error {
 	return nil
 }
 
-// ended records that a request is no longer in flight.
-func (s *Session) ended() {
+// endCall records that a request is no longer in flight.
+func (s *Session) endCall() {
 	s.inFlight.Add(-1)
 	s.awayMu.Lock()
 	s.n--
@@ -52,7 +52,7 @@ func (s *Session) ended() {
 func (s *Session) GoAway() {
 	s.awayMu.Lock()
 	defer s.awayMu.Unlock()
-	s.depart()
+	s.beginGoAway()
 }
 
 // Leaving reports whether the session takes no more calls.
@@ -72,8 +72,8 @@ func (s *Session) Stopping() bool {
 // Drain tells the other end that ordinary requests are refused from now on.
 func (s *Session) Drain() { s.sayGoAway(wire.FlagDrain | wire.FlagMore) }
 
-// depart starts the graceful shutdown. The caller must hold awayMu.
-func (s *Session) depart() {
+// beginGoAway starts the graceful shutdown. The caller must hold awayMu.
+func (s *Session) beginGoAway() {
 	if s.leaving {
 		return
 	}
@@ -93,11 +93,11 @@ func (s *Session) sayDone() {
 	}
 	s.done = true
 	s.sayGoAway(0)
-	s.end()
+	s.closeIfDone()
 }
 
-// end closes the session once both ends have sent their final GoAway. The caller must hold awayMu.
-func (s *Session) end() {
+// closeIfDone closes the session once both ends have sent their final GoAway. The caller must hold awayMu.
+func (s *Session) closeIfDone() {
 	if s.done && s.peerDone {
 		go s.Close(errReplaced)
 	}
@@ -111,15 +111,15 @@ func (s *Session) handleGoAway(h wire.Header) {
 		s.drains = true
 		return
 	}
-	s.depart()
+	s.beginGoAway()
 	if h.Flags&wire.FlagMore == 0 {
 		s.peerDone = true
-		s.end()
+		s.closeIfDone()
 	}
 }
 
 func (s *Session) sayGoAway(flags uint8) {
-	if err := s.small.force(wire.Header{Type: wire.GoAway, Flags: flags}, nil); err != nil {
-		go s.fail(err)
+	if err := s.small.forceSend(wire.Header{Type: wire.GoAway, Flags: flags}, nil); err != nil {
+		go s.closeOnViolation(err)
 	}
 }

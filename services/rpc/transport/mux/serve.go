@@ -59,30 +59,30 @@ type incoming struct {
 // shortBody is the longest body that fits into an incoming.
 const shortBody = 256
 
-// request handles a request frame.
-func (s *Session) request(f *frames, h wire.Header, w *writer) error {
+// handleRequestFrame handles a request frame.
+func (s *Session) handleRequestFrame(f *frames, h wire.Header, w *writer) error {
 	class := h.Method.Class()
 	s.servedMu.Lock()
 	r := s.requests.at(h.Request & slotMask)
 	if class != r.class {
 		s.servedMu.Unlock()
-		return violation("a request of class %d in a slot of class %d", class, r.class)
+		return violationError("a request of class %d in a slot of class %d", class, r.class)
 	}
 	first := r.state == vacant
 	if !first && (r.state == running || r.id != h.Request || r.method != h.Method || r.via != w) {
 		s.servedMu.Unlock()
-		return violation("a request in a slot that is taken")
+		return violationError("a request in a slot that is taken")
 	}
 	r.state, r.id, r.method, r.via = partial, h.Request, h.Method, w
 	body, dropping := r.partial, r.dropping
 	r.partial = nil
 	s.servedMu.Unlock()
 	if dropping {
-		if err := f.skip(h); err != nil || h.Flags&wire.FlagChunk != 0 {
+		if err := f.skipBody(h); err != nil || h.Flags&wire.FlagChunk != 0 {
 			return err
 		}
 		s.vacateRequest(r)
-		return s.refuse(h, w, busy("incomplete requests"))
+		return s.rejectRequest(h, w, busyError("incomplete requests"))
 	}
 	had := len(body)
 	var ctx *requestContext
@@ -92,12 +92,12 @@ func (s *Session) request(f *frames, h wire.Header, w *writer) error {
 	} else {
 		ctx = new(requestContext)
 	}
-	body, err := f.body(body, h)
+	body, err := f.readBody(body, h)
 	if err != nil {
 		return err
 	}
 	if limit := h.Method.MaxRequest(); len(body) > limit+4 {
-		return violation("a request of more than %d bytes", limit)
+		return violationError("a request of more than %d bytes", limit)
 	}
 	if h.Flags&wire.FlagChunk != 0 {
 		s.keepRequest(r, body, int(h.Length))
@@ -109,7 +109,7 @@ func (s *Session) request(f *frames, h wire.Header, w *writer) error {
 		s.servedMu.Unlock()
 		s.cfg.Stats.Buffered.Add(-int64(had))
 	}
-	return s.start(r, h, ctx, body, w)
+	return s.startRequest(r, h, ctx, body, w)
 }
 
 // keepRequest buffers an incomplete request, unless that would exceed the buffer limit.
@@ -135,40 +135,40 @@ func (s *Session) vacateRequest(r *request) (waited bool) {
 	return waited
 }
 
-// start passes a complete request to a worker, or rejects it.
-func (s *Session) start(r *request, h wire.Header, ctx *requestContext, body []byte, w *writer) error {
+// startRequest passes a complete request to a worker, or rejects it.
+func (s *Session) startRequest(r *request, h wire.Header, ctx *requestContext, body []byte, w *writer) error {
 	if h.Flags&wire.FlagDeadline != 0 {
 		if len(body) < 4 {
-			return violation("a deadline of %d bytes", len(body))
+			return violationError("a deadline of %d bytes", len(body))
 		}
 		ctx.deadline = time.Now().Add(time.Duration(binary.LittleEndian.Uint32(body)) * time.Millisecond)
 		body = body[4:]
 	}
-	j, err := s.admit(r, ctx)
+	j, err := s.admitRequest(r, ctx)
 	if err != nil {
 		s.vacateRequest(r)
-		return s.refuse(h, w, err)
+		return s.rejectRequest(h, w, err)
 	}
 	j.h, j.body, j.bulk = h, body, w == s.bulk
 	select {
 	case s.work <- j:
 	default:
 		s.wg.Add(1)
-		go s.worker(j)
+		go s.runWorker(j)
 	}
 	return nil
 }
 
-// admit acquires capacity for a request. A request's goroutine outlives its slot while the response
+// admitRequest acquires capacity for a request. A request's goroutine outlives its slot while the response
 // waits to be written. To bound that for a peer that does not read, the goroutines are limited to
 // twice the number of slots.
-func (s *Session) admit(r *request, ctx *requestContext) (*job, error) {
+func (s *Session) admitRequest(r *request, ctx *requestContext) (*job, error) {
 	ordinary := r.class == wire.Ordinary
 	if ordinary && s.cfg.Draining != nil && s.cfg.Draining() {
 		return nil, dberr.New(dberr.Draining, "the process is about to stop")
 	}
 	if ordinary && !s.cfg.Gate.enter() {
-		return nil, busy("requests")
+		return nil, busyError("requests")
 	}
 	s.servedMu.Lock()
 	defer s.servedMu.Unlock()
@@ -180,7 +180,7 @@ func (s *Session) admit(r *request, ctx *requestContext) (*job, error) {
 		if ordinary {
 			s.cfg.Gate.leave()
 		}
-		return nil, busy("requests")
+		return nil, busyError("requests")
 	}
 	s.running[r.class]++
 	s.cfg.Stats.Served.Add(1)
@@ -203,8 +203,8 @@ func (s *Session) takeJob() *job {
 	return j
 }
 
-// finish releases the resources that admit reserved.
-func (s *Session) finish(j *job) {
+// finishJob releases the resources that admit reserved.
+func (s *Session) finishJob(j *job) {
 	if j.ordinary {
 		s.cfg.Gate.leave()
 	}
@@ -224,19 +224,19 @@ func (s *Session) finish(j *job) {
 	}
 }
 
-// refuse sends a failure from the reader goroutine, which must not block.
-func (s *Session) refuse(h wire.Header, w *writer, why error) error {
+// rejectRequest sends a failure from the reader goroutine, which must not block.
+func (s *Session) rejectRequest(h wire.Header, w *writer, why error) error {
 	if errors.Is(why, dberr.Busy) {
 		s.cfg.Stats.Busy.Add(1)
 	}
-	return w.force(wire.Header{Type: wire.Failure, Method: h.Method, Request: h.Request}, clip(rpcclient.AppendError(nil, why), why))
+	return w.forceSend(wire.Header{Type: wire.Failure, Method: h.Method, Request: h.Request}, truncateEncodedError(rpcclient.AppendError(nil, why), why))
 }
 
-// worker runs a request and then waits for more, unless enough workers are idle already.
-func (s *Session) worker(j *job) {
+// runWorker runs a request and then waits for more, unless enough workers are idle already.
+func (s *Session) runWorker(j *job) {
 	defer s.wg.Done()
 	for {
-		s.serve(j)
+		s.serveJob(j)
 		if s.idle.Add(1) > idleWorkers {
 			s.idle.Add(-1)
 			return
@@ -251,10 +251,10 @@ func (s *Session) worker(j *job) {
 	}
 }
 
-// serve runs a request and sends its response.
-func (s *Session) serve(j *job) {
-	defer s.finish(j)
-	body, err := s.run(j)
+// serveJob runs a request and sends its response.
+func (s *Session) serveJob(j *job) {
+	defer s.finishJob(j)
+	body, err := s.callHandler(j)
 	if err == nil {
 		err = wire.CheckSize(body, wire.MaxMessage)
 	}
@@ -266,11 +266,11 @@ func (s *Session) serve(j *job) {
 		body = rpcclient.AppendError(nil, err)
 	}
 	// An error means that the session has ended, so the response is not needed.
-	_ = s.send(j, h, body)
+	_ = s.sendResponse(j, h, body)
 }
 
-// run calls the handler and converts a panic to an error.
-func (s *Session) run(j *job) (body []byte, err error) {
+// callHandler calls the handler and converts a panic to an error.
+func (s *Session) callHandler(j *job) (body []byte, err error) {
 	defer func() {
 		if s.cfg.Logger != nil {
 			panics.Log(s.cfg.Logger, "a request of another process", err)
@@ -280,10 +280,10 @@ func (s *Session) run(j *job) (body []byte, err error) {
 	return s.cfg.Handler(j.ctx, j.h.Method, j.body, j.part)
 }
 
-// send sends one message of the response. Once a message has used the bulk stream, all later
+// sendResponse sends one message of the response. Once a message has used the bulk stream, all later
 // messages of that response use it too.
-func (s *Session) send(j *job, h wire.Header, body []byte) error {
-	w := s.route(j.r.class, len(body))
+func (s *Session) sendResponse(j *job, h wire.Header, body []byte) error {
+	w := s.chooseStream(j.r.class, len(body))
 	if j.bulk && w == s.small {
 		w = s.bulk
 	}
@@ -308,7 +308,7 @@ func (j *job) sendPart(p []byte) error {
 		return err
 	}
 	h := wire.Header{Type: wire.Response, Flags: wire.FlagMore, Method: j.h.Method, Request: j.h.Request}
-	if err := s.send(j, h, p); err != nil {
+	if err := s.sendResponse(j, h, p); err != nil {
 		return dberr.Wrap(err, dberr.ConnectionFailure, "the caller's connection ended")
 	}
 	long := time.NewTimer(capacity.ReleaseAfter)
@@ -329,7 +329,7 @@ func (j *job) sendPart(p []byte) error {
 
 // handleControl handles a Credit or Cancel frame. It ignores the frame if the request has already ended.
 func (s *Session) handleControl(f *frames, h wire.Header, w *writer) error {
-	body, err := f.body(nil, h)
+	body, err := f.readBody(nil, h)
 	if err != nil {
 		return err
 	}
@@ -354,16 +354,16 @@ func (s *Session) handleControl(f *frames, h wire.Header, w *writer) error {
 	case st == running:
 		ctx.cancel(rpcclient.DecodeError(body))
 	case r.via != w:
-		return violation("a request is canceled on another stream than its own")
+		return violationError("a request is canceled on another stream than its own")
 	default: // the rest will not come
-		s.forget(r)
-		return s.refuse(h, w, rpcclient.DecodeError(body))
+		s.dropPartialRequest(r)
+		return s.rejectRequest(h, w, rpcclient.DecodeError(body))
 	}
 	return nil
 }
 
-// forget drops a partially received request.
-func (s *Session) forget(r *request) {
+// dropPartialRequest drops a partially received request.
+func (s *Session) dropPartialRequest(r *request) {
 	s.servedMu.Lock()
 	defer s.servedMu.Unlock()
 	s.bufServe -= len(r.partial)

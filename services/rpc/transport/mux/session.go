@@ -178,7 +178,7 @@ func New(streams Streams, cfg Config) *Session {
 				s.Close(err)
 			}
 		})
-		s.wg.Go(func() { s.Close(s.read(w)) })
+		s.wg.Go(func() { s.Close(s.readStream(w)) })
 	}
 	return s
 }
@@ -233,11 +233,11 @@ func (s *Session) Running() int {
 
 // Stalled returns how long the current write has been blocked by the peer.
 func (s *Session) Stalled() time.Duration {
-	return max(s.small.stalled(), s.bulk.stalled(), s.snapshot.stalled())
+	return max(s.small.stalledFor(), s.bulk.stalledFor(), s.snapshot.stalledFor())
 }
 
-// route returns the stream for a message of that class and length.
-func (s *Session) route(class wire.Class, length int) *writer {
+// chooseStream returns the stream for a message of that class and length.
+func (s *Session) chooseStream(class wire.Class, length int) *writer {
 	switch {
 	case class == wire.Snapshot:
 		return s.snapshot
@@ -282,20 +282,20 @@ func (w *writer) awaitTurn(ctx context.Context) error {
 	}
 }
 
-// read reads one stream until it ends or the peer breaks the protocol.
-func (s *Session) read(w *writer) error {
+// readStream reads one stream until it ends or the peer breaks the protocol.
+func (s *Session) readStream(w *writer) error {
 	f := newFrames(w.stream, s.cfg.Stats)
 	for {
-		h, err := f.header()
+		h, err := f.readHeader()
 		if err != nil {
 			return err
 		}
 		if slot := h.Request & slotMask; h.Type != wire.GoAway && slot >= allSlots {
-			return violation("slot %d of %d", slot, allSlots)
+			return violationError("slot %d of %d", slot, allSlots)
 		}
 		switch h.Type {
 		case wire.Request:
-			err = s.request(f, h, w)
+			err = s.handleRequestFrame(f, h, w)
 		case wire.Response, wire.Failure:
 			err = s.handleResponse(f, h, w)
 		case wire.Credit, wire.Cancel:
@@ -303,11 +303,11 @@ func (s *Session) read(w *writer) error {
 		case wire.Waits:
 			err = s.handleWaits(f, h)
 		case wire.GoAway:
-			if err = f.skip(h); err == nil {
+			if err = f.skipBody(h); err == nil {
 				s.handleGoAway(h)
 			}
 		default:
-			err = violation("a frame of type %d here", h.Type)
+			err = violationError("a frame of type %d here", h.Type)
 		}
 		if err != nil {
 			return err
@@ -318,7 +318,7 @@ func (s *Session) read(w *writer) error {
 // slotMask selects the slot number in a request ID.
 const slotMask = 1<<16 - 1
 
-// busy returns the error for a request that exceeds a limit.
-func busy(what string) error {
+// busyError returns the error for a request that exceeds a limit.
+func busyError(what string) error {
 	return dberr.New(dberr.Busy, "the server is at its limit of %s", what)
 }

@@ -48,8 +48,8 @@ func newFrames(r io.Reader, stats *Stats) *frames {
 	return &frames{bufio.NewReaderSize(r, 64<<10), stats}
 }
 
-// header reads the next frame's header. The caller must then read or skip the body.
-func (f *frames) header() (wire.Header, error) {
+// readHeader reads the next frame's header. The caller must then read or skip the body.
+func (f *frames) readHeader() (wire.Header, error) {
 	b, err := f.r.Peek(wire.HeaderSize)
 	if err != nil {
 		if len(b) > 0 && err == io.EOF {
@@ -62,7 +62,7 @@ func (f *frames) header() (wire.Header, error) {
 		return h, err
 	}
 	if h.Length > maxBody {
-		return h, violation("frame of %d bytes, more than %d", h.Length, maxBody)
+		return h, violationError("frame of %d bytes, more than %d", h.Length, maxBody)
 	}
 	f.stats.FramesIn.Add(1)
 	f.stats.BytesIn.Add(uint64(wire.HeaderSize + h.Length))
@@ -70,11 +70,11 @@ func (f *frames) header() (wire.Header, error) {
 	return h, err
 }
 
-// body appends the body of h to dst.
-func (f *frames) body(dst []byte, h wire.Header) ([]byte, error) {
+// readBody appends the body of h to dst.
+func (f *frames) readBody(dst []byte, h wire.Header) ([]byte, error) {
 	from := len(dst)
 	if need := from + int(h.Length); cap(dst) < need {
-		grown := make([]byte, from, grow(from, need))
+		grown := make([]byte, from, grownCapacity(from, need))
 		copy(grown, dst)
 		dst = grown
 	}
@@ -88,21 +88,21 @@ func (f *frames) body(dst []byte, h wire.Header) ([]byte, error) {
 	return dst, nil
 }
 
-// grow returns the new capacity for a buffer that has n bytes and needs more. It doubles the
+// grownCapacity returns the new capacity for a buffer that has n bytes and needs more. It doubles the
 // buffer, because the peer is not trusted to declare the message's total length.
-func grow(n, need int) int {
+func grownCapacity(n, need int) int {
 	if n == 0 {
 		return need
 	}
 	return max(need, 2*n)
 }
 
-// skip reads and discards the body of the frame with header h.
-func (f *frames) skip(h wire.Header) error {
+// skipBody reads and discards the body of the frame with header h.
+func (f *frames) skipBody(h wire.Header) error {
 	_, err := f.r.Discard(int(h.Length))
 	return err
 }
 
-func violation(format string, args ...any) error {
+func violationError(format string, args ...any) error {
 	return dberr.New(dberr.ProtocolViolation, format, args...)
 }

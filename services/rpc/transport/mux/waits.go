@@ -76,7 +76,7 @@ func (s *Session) takeFreeSlot(class wire.Class) *call {
 // call's capacity, and that of the incoming request that made the call, if there is one. The call
 // may already have ended.
 func (s *Session) handleWaits(f *frames, h wire.Header) error {
-	if err := f.skip(h); err != nil {
+	if err := f.skipBody(h); err != nil {
 		return err
 	}
 	s.callsMu.Lock()
@@ -108,15 +108,15 @@ func (c *requestContext) Release() error {
 	}
 	if s.waiting == maxWaiting {
 		s.servedMu.Unlock()
-		return busy("requests that wait")
+		return busyError("requests that wait")
 	}
 	s.waiting++
 	s.cfg.Gate.waiting.Add(1)
 	r.waits = true
 	h := wire.Header{Type: wire.Waits, Method: r.method, Request: r.id}
 	s.servedMu.Unlock()
-	if err := s.small.force(h, nil); err != nil {
-		s.fail(err)
+	if err := s.small.forceSend(h, nil); err != nil {
+		s.closeOnViolation(err)
 	}
 	return nil
 }

@@ -76,18 +76,18 @@ func (w *writer) send(ctx context.Context, h wire.Header, prefix, body []byte) e
 			return err
 		}
 	}
-	return w.append(h, prefix, body)
+	return w.appendAndUnlock(h, prefix, body)
 }
 
-// force queues one frame without waiting for queue space. An error means that the peer is not
+// forceSend queues one frame without waiting for queue space. An error means that the peer is not
 // reading and the session must end.
-func (w *writer) force(h wire.Header, body []byte) error {
+func (w *writer) forceSend(h wire.Header, body []byte) error {
 	w.mu.Lock()
 	if w.err == nil && len(w.pending) > maxForced {
 		w.mu.Unlock()
-		return violation("%d bytes of answers were not read", maxForced)
+		return violationError("%d bytes of answers were not read", maxForced)
 	}
-	return w.append(h, nil, body)
+	return w.appendAndUnlock(h, nil, body)
 }
 
 // fits reports whether need bytes have room. A frame that is larger than the limit
@@ -118,14 +118,14 @@ func (w *writer) waitLocked(ctx context.Context, need int) error {
 		w.waiters = slices.DeleteFunc(w.waiters, func(o *waiter) bool { return o == x })
 	}
 	if err != nil {
-		w.grant()
+		w.wakeWaiters()
 		w.mu.Unlock()
 	}
 	return err
 }
 
-// grant wakes as many waiters as the queue has space for.
-func (w *writer) grant() {
+// wakeWaiters wakes as many waiters as the queue has space for.
+func (w *writer) wakeWaiters() {
 	for len(w.waiters) > 0 && w.fits(w.waiters[0].need) {
 		x := w.waiters[0]
 		w.waiters = w.waiters[1:]
@@ -135,8 +135,8 @@ func (w *writer) grant() {
 	}
 }
 
-// append queues the frame, unlocks mu, and flushes unless a flush is already running.
-func (w *writer) append(h wire.Header, prefix, body []byte) error {
+// appendAndUnlock queues the frame, unlocks mu, and flushes unless a flush is already running.
+func (w *writer) appendAndUnlock(h wire.Header, prefix, body []byte) error {
 	if w.err != nil {
 		defer w.mu.Unlock()
 		return w.err
@@ -167,12 +167,12 @@ func (w *writer) flush(small bool) {
 		runtime.Gosched()
 	}
 	w.mu.Lock()
-	batch := w.swap()
+	batch := w.takePending()
 	w.mu.Unlock()
 	if len(batch) <= tryBelow {
 		if ok, err := w.stream.TryWrite(batch); ok && err == nil {
-			w.wrote(len(batch))
-			if w.idle(batch) {
+			w.countWrite(len(batch))
+			if w.finishBatch(batch) {
 				return
 			}
 			batch = nil
@@ -184,16 +184,16 @@ func (w *writer) flush(small bool) {
 	w.kick <- struct{}{}
 }
 
-// swap returns the pending bytes and empties the queue. The caller must hold mu.
-func (w *writer) swap() []byte {
+// takePending returns the pending bytes and empties the queue. The caller must hold mu.
+func (w *writer) takePending() []byte {
 	batch := w.pending
 	w.pending = nil
-	w.grant()
+	w.wakeWaiters()
 	return batch
 }
 
-// idle recycles the written batch's buffer, and ends the flush if nothing is pending.
-func (w *writer) idle(batch []byte) bool {
+// finishBatch recycles the written batch's buffer, and ends the flush if nothing is pending.
+func (w *writer) finishBatch(batch []byte) bool {
 	w.mu.Lock()
 	defer w.mu.Unlock()
 	switch {
@@ -210,7 +210,7 @@ func (w *writer) idle(batch []byte) bool {
 	return true
 }
 
-func (w *writer) wrote(n int) {
+func (w *writer) countWrite(n int) {
 	w.stats.Queued.Add(-int64(n))
 	w.stats.BytesOut.Add(uint64(n))
 	w.stats.Writes.Add(1)
@@ -235,7 +235,7 @@ func (w *writer) run() error {
 				w.fail(err)
 				return err
 			}
-			if w.idle(batch) {
+			if w.finishBatch(batch) {
 				break
 			}
 			w.mu.Lock()
@@ -245,7 +245,7 @@ func (w *writer) run() error {
 				runtime.Gosched()
 			}
 			w.mu.Lock()
-			batch = w.swap()
+			batch = w.takePending()
 			w.mu.Unlock()
 		}
 	}
@@ -261,7 +261,7 @@ func (w *writer) write(batch []byte) error {
 			w.stats.Queued.Add(-int64(len(batch)))
 			return err
 		}
-		w.wrote(n)
+		w.countWrite(n)
 		batch = batch[n:]
 	}
 	return nil
@@ -281,8 +281,8 @@ func (w *writer) fail(err error) {
 // epoch is the origin for times that are stored as durations.
 var epoch = time.Now()
 
-// stalled returns how long the current write has made no progress.
-func (w *writer) stalled() time.Duration {
+// stalledFor returns how long the current write has made no progress.
+func (w *writer) stalledFor() time.Duration {
 	if t := w.began.Load(); t != 0 {
 		return time.Since(epoch) - time.Duration(t)
 	}
