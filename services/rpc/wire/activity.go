@@ -86,7 +86,7 @@ type flatForm struct{ List []byte }
 
 // appendFlat appends a list of structs that are encoded directly.
 func appendFlat[T any](dst []byte, all []T) []byte {
-	return marshal(dst, &flatForm{pack(all, func(dst []byte, x T) []byte { return appendBytes(dst, marshal(nil, &x)) })})
+	return marshal(dst, &flatForm{packList(all, func(dst []byte, x T) []byte { return appendBytes(dst, marshal(nil, &x)) })})
 }
 
 func decodeFlat[T any](b []byte) ([]T, error) {

@@ -22,7 +22,7 @@ func DecodeResponse(b []byte) (parts [][]byte, answer []byte, err error) {
 	number := func(most int) int {
 		u, n := binary.Uvarint(b)
 		if n <= 0 || u > uint64(most) {
-			err = malformed("an answer has %d parts or bytes, at most %d are possible", u, most)
+			err = malformedError("an answer has %d parts or bytes, at most %d are possible", u, most)
 			return 0
 		}
 		b = b[n:]
@@ -31,7 +31,7 @@ func DecodeResponse(b []byte) (parts [][]byte, answer []byte, err error) {
 	for range number(MaxTail) {
 		n := number(len(b))
 		if err == nil && n > len(b) {
-			err = malformed("a part of %d bytes, %d are there", n, len(b))
+			err = malformedError("a part of %d bytes, %d are there", n, len(b))
 		}
 		if err != nil {
 			return nil, nil, err

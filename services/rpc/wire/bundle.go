@@ -14,12 +14,12 @@ type bundleForm struct {
 // The bundle codec uses the codecs of other operations, so it is registered here to avoid an
 // initialization cycle.
 func init() {
-	ops[plan.KindBundle] = in(func(op *plan.Bundle) bundleForm {
-		return bundleForm{Ops: pack(op.Ops, appendBundled), Keys: op.Keys}
+	ops[plan.KindBundle] = newOpForm(func(op *plan.Bundle) bundleForm {
+		return bundleForm{Ops: packList(op.Ops, appendBundled), Keys: op.Keys}
 	}, func(w *bundleForm) (*plan.Bundle, error) {
 		r := reader{bytereader.New(w.Ops)}
 		if n := r.Uvarint(); n == 0 || n > plan.MaxBundle {
-			return nil, malformed("a bundle of %d operations", n)
+			return nil, malformedError("a bundle of %d operations", n)
 		}
 		all, err := unpackForms(w.Ops, decodeBundled)
 		return &plan.Bundle{Ops: all, Keys: w.Keys}, err
@@ -37,5 +37,5 @@ func decodeBundled(b []byte) (plan.Op, error) {
 			return DecodeOp(k, b[1:])
 		}
 	}
-	return nil, malformed("a bundle has an operation that does not belong in an insert")
+	return nil, malformedError("a bundle has an operation that does not belong in an insert")
 }

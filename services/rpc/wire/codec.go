@@ -60,7 +60,7 @@ func marshal(dst []byte, form any) []byte {
 // unmarshal decodes the output of marshal into form, which must point to a zero value.
 func unmarshal(b []byte, form any) error {
 	if len(b) == 0 {
-		return malformed("empty body")
+		return malformedError("empty body")
 	}
 	i := handleFor(len(b))
 	d, _ := decoders[i].Get().(*codec.Decoder)
@@ -71,10 +71,10 @@ func unmarshal(b []byte, form any) error {
 	}
 	defer decoders[i].Put(d)
 	if err := d.Decode(form); err != nil {
-		return malformed("%v", err)
+		return malformedError("%v", err)
 	}
 	if n := d.NumBytesRead(); n != len(b) {
-		return malformed("%d bytes after the message", len(b)-n)
+		return malformedError("%d bytes after the message", len(b)-n)
 	}
 	d.ResetBytes([]byte{0xc0}) // so that the pool does not keep b
 	return nil

@@ -9,125 +9,125 @@ import (
 
 // documentOps holds the codecs of the operations on rows.
 var documentOps = map[plan.Kind]opForm{
-	plan.KindPointGet: in(func(op *plan.PointGet) readForm {
+	plan.KindPointGet: newOpForm(func(op *plan.PointGet) readForm {
 		return readForm{Source: appendSource(nil, &op.Source), Keys: packKeys(op.Keys)}
 	}, func(w *readForm) (*plan.PointGet, error) {
 		var f fields
-		return &plan.PointGet{Source: f.source(w.Source), Keys: f.keys(w.Keys)}, f.err
+		return &plan.PointGet{Source: f.unpackSource(w.Source), Keys: f.unpackKeys(w.Keys)}, f.err
 	}),
-	plan.KindScan: in(func(op *plan.Scan) readForm {
+	plan.KindScan: newOpForm(func(op *plan.Scan) readForm {
 		return readForm{Source: appendSource(nil, &op.Source)}
 	}, func(w *readForm) (*plan.Scan, error) {
 		var f fields
-		return &plan.Scan{Source: f.source(w.Source)}, f.err
+		return &plan.Scan{Source: f.unpackSource(w.Source)}, f.err
 	}),
-	plan.KindRangeScan: in(func(op *plan.RangeScan) readForm {
+	plan.KindRangeScan: newOpForm(func(op *plan.RangeScan) readForm {
 		return readForm{Source: appendSource(nil, &op.Source), Span: appendSpan(nil, op.Span), Reverse: op.Reverse}
 	}, func(w *readForm) (*plan.RangeScan, error) {
 		var f fields
-		return &plan.RangeScan{Source: f.source(w.Source), Span: f.span(w.Span), Reverse: w.Reverse}, f.err
+		return &plan.RangeScan{Source: f.unpackSource(w.Source), Span: f.unpackSpan(w.Span), Reverse: w.Reverse}, f.err
 	}),
-	plan.KindIndexLookup: in(func(op *plan.IndexLookup) readForm {
+	plan.KindIndexLookup: newOpForm(func(op *plan.IndexLookup) readForm {
 		return readForm{Source: appendSource(nil, &op.Source), Index: uint32(op.Index), Span: appendSpan(nil, op.Span), Reverse: op.Reverse}
 	}, func(w *readForm) (*plan.IndexLookup, error) {
 		var f fields
-		return &plan.IndexLookup{Source: f.source(w.Source), Index: catalog.ID(w.Index), Span: f.span(w.Span), Reverse: w.Reverse}, f.err
+		return &plan.IndexLookup{Source: f.unpackSource(w.Source), Index: catalog.ID(w.Index), Span: f.unpackSpan(w.Span), Reverse: w.Reverse}, f.err
 	}),
-	plan.KindExpand: in(func(op *plan.Expand) expandForm {
-		return expandForm{Source: appendSource(nil, &op.Source), Index: uint32(op.Index), Spans: pack(op.Spans, appendSpan), Reverse: op.Reverse, Top: op.Top}
+	plan.KindExpand: newOpForm(func(op *plan.Expand) expandForm {
+		return expandForm{Source: appendSource(nil, &op.Source), Index: uint32(op.Index), Spans: packList(op.Spans, appendSpan), Reverse: op.Reverse, Top: op.Top}
 	}, func(w *expandForm) (*plan.Expand, error) {
 		var f fields
-		return &plan.Expand{Source: f.source(w.Source), Index: catalog.ID(w.Index), Spans: f.spans(w.Spans), Reverse: w.Reverse, Top: w.Top}, f.err
+		return &plan.Expand{Source: f.unpackSource(w.Source), Index: catalog.ID(w.Index), Spans: f.unpackSpans(w.Spans), Reverse: w.Reverse, Top: w.Top}, f.err
 	}),
 
-	plan.KindPointInsert: in(func(op *plan.PointInsert) writeForm { return packWrite(&op.Write) },
+	plan.KindPointInsert: newOpForm(func(op *plan.PointInsert) writeForm { return packWrite(&op.Write) },
 		func(w *writeForm) (*plan.PointInsert, error) {
-			op, err := w.write()
+			op, err := w.unpackWrite()
 			return &plan.PointInsert{Write: op}, err
 		}),
-	plan.KindPointUpsert: in(func(op *plan.PointUpsert) writeForm { return packWrite(&op.Write) },
+	plan.KindPointUpsert: newOpForm(func(op *plan.PointUpsert) writeForm { return packWrite(&op.Write) },
 		func(w *writeForm) (*plan.PointUpsert, error) {
-			op, err := w.write()
+			op, err := w.unpackWrite()
 			return &plan.PointUpsert{Write: op}, err
 		}),
-	plan.KindBatchInsert: in(func(op *plan.BatchInsert) writeForm { return packWrite(&op.Write) },
+	plan.KindBatchInsert: newOpForm(func(op *plan.BatchInsert) writeForm { return packWrite(&op.Write) },
 		func(w *writeForm) (*plan.BatchInsert, error) {
-			op, err := w.write()
+			op, err := w.unpackWrite()
 			return &plan.BatchInsert{Write: op}, err
 		}),
 
-	plan.KindPointUpdate: in(func(op *plan.PointUpdate) changeForm {
+	plan.KindPointUpdate: newOpForm(func(op *plan.PointUpdate) changeForm {
 		f := packUpdate(&op.Update)
 		f.Keys = packKeys(op.Keys)
 		return f
 	}, func(w *changeForm) (*plan.PointUpdate, error) {
 		var f fields
-		return &plan.PointUpdate{Update: f.update(w), Keys: f.keys(w.Keys)}, f.err
+		return &plan.PointUpdate{Update: f.unpackUpdate(w), Keys: f.unpackKeys(w.Keys)}, f.err
 	}),
-	plan.KindBulkUpdate: in(func(op *plan.BulkUpdate) changeForm {
+	plan.KindBulkUpdate: newOpForm(func(op *plan.BulkUpdate) changeForm {
 		f := packUpdate(&op.Update)
-		f.Index, f.Span, f.Spans = uint32(op.Access.Index), appendSpan(nil, op.Access.Span), pack(op.Access.Spans, appendSpan)
+		f.Index, f.Span, f.Spans = uint32(op.Access.Index), appendSpan(nil, op.Access.Span), packList(op.Access.Spans, appendSpan)
 		return f
 	}, func(w *changeForm) (*plan.BulkUpdate, error) {
 		var f fields
-		return &plan.BulkUpdate{Update: f.update(w), Access: f.access(w)}, f.err
+		return &plan.BulkUpdate{Update: f.unpackUpdate(w), Access: f.unpackAccess(w)}, f.err
 	}),
-	plan.KindPointDelete: in(func(op *plan.PointDelete) changeForm {
+	plan.KindPointDelete: newOpForm(func(op *plan.PointDelete) changeForm {
 		return changeForm{Source: appendSource(nil, &op.Source), Keys: packKeys(op.Keys), Returning: packReturning(op.Returning)}
 	}, func(w *changeForm) (*plan.PointDelete, error) {
 		var f fields
-		return &plan.PointDelete{Source: f.source(w.Source), Keys: f.keys(w.Keys), Returning: f.returning(w.Returning)}, f.err
+		return &plan.PointDelete{Source: f.unpackSource(w.Source), Keys: f.unpackKeys(w.Keys), Returning: f.unpackReturning(w.Returning)}, f.err
 	}),
-	plan.KindBulkDelete: in(func(op *plan.BulkDelete) changeForm {
+	plan.KindBulkDelete: newOpForm(func(op *plan.BulkDelete) changeForm {
 		return changeForm{
 			Source: appendSource(nil, &op.Source), Returning: packReturning(op.Returning),
-			Index: uint32(op.Access.Index), Span: appendSpan(nil, op.Access.Span), Spans: pack(op.Access.Spans, appendSpan),
+			Index: uint32(op.Access.Index), Span: appendSpan(nil, op.Access.Span), Spans: packList(op.Access.Spans, appendSpan),
 		}
 	}, func(w *changeForm) (*plan.BulkDelete, error) {
 		var f fields
-		return &plan.BulkDelete{Source: f.source(w.Source), Access: f.access(w), Returning: f.returning(w.Returning)}, f.err
+		return &plan.BulkDelete{Source: f.unpackSource(w.Source), Access: f.unpackAccess(w), Returning: f.unpackReturning(w.Returning)}, f.err
 	}),
 
-	plan.KindTruncate: in(func(op *plan.Truncate) tableForm { return packTable(op.Table) },
+	plan.KindTruncate: newOpForm(func(op *plan.Truncate) tableForm { return packTable(op.Table) },
 		func(w *tableForm) (*plan.Truncate, error) { return &plan.Truncate{Table: w.table()}, nil }),
-	plan.KindStatistics: in(packStatistics, (*statisticsForm).unpack),
-	plan.KindSize:       in(packSize, (*sizeForm).unpack),
-	plan.KindBackfillIndex: in(func(op *plan.BackfillIndex) tableForm {
+	plan.KindStatistics: newOpForm(packStatistics, (*statisticsForm).unpack),
+	plan.KindSize:       newOpForm(packSize, (*sizeForm).unpack),
+	plan.KindBackfillIndex: newOpForm(func(op *plan.BackfillIndex) tableForm {
 		f := packTable(op.Table)
 		f.Index, f.After, f.Rows = uint32(op.Index), op.After, op.Rows
 		return f
 	}, func(w *tableForm) (*plan.BackfillIndex, error) {
 		if w.Rows < 0 {
-			return nil, malformed("a backfill of %d rows", w.Rows)
+			return nil, malformedError("a backfill of %d rows", w.Rows)
 		}
 		return &plan.BackfillIndex{Table: w.table(), Index: catalog.ID(w.Index), After: w.After, Rows: w.Rows}, nil
 	}),
-	plan.KindDropIndex: in(func(op *plan.DropIndex) tableForm {
+	plan.KindDropIndex: newOpForm(func(op *plan.DropIndex) tableForm {
 		return tableForm{Table: uint32(op.Collection), Index: uint32(op.Index)}
 	}, func(w *tableForm) (*plan.DropIndex, error) {
 		return &plan.DropIndex{Collection: catalog.ID(w.Table), Index: catalog.ID(w.Index)}, nil
 	}),
-	plan.KindOwners: in(func(op *plan.Owners) ownersForm {
+	plan.KindOwners: newOpForm(func(op *plan.Owners) ownersForm {
 		return ownersForm{Table: uint32(op.Table.ID), Version: op.Table.Version, Index: uint32(op.Index), Keys: packKeys(op.Keys)}
 	}, func(w *ownersForm) (*plan.Owners, error) {
 		var f fields
-		return &plan.Owners{Table: plan.Table{ID: catalog.ID(w.Table), Version: w.Version}, Index: catalog.ID(w.Index), Keys: f.keys(w.Keys)}, f.err
+		return &plan.Owners{Table: plan.Table{ID: catalog.ID(w.Table), Version: w.Version}, Index: catalog.ID(w.Index), Keys: f.unpackKeys(w.Keys)}, f.err
 	}),
-	plan.KindDropKeys: in(func(op *plan.DropKeys) tableForm { return tableForm{Table: uint32(op.Keys)} },
+	plan.KindDropKeys: newOpForm(func(op *plan.DropKeys) tableForm { return tableForm{Table: uint32(op.Keys)} },
 		func(w *tableForm) (*plan.DropKeys, error) { return &plan.DropKeys{Keys: catalog.ID(w.Table)}, nil }),
-	plan.KindClaim: in(func(op *plan.Claim) claimForm {
+	plan.KindClaim: newOpForm(func(op *plan.Claim) claimForm {
 		return claimForm{Table: uint32(op.Table.ID), Version: op.Table.Version, Ask: op.Ask, Keys: packOwned(op.Keys)}
 	}, func(w *claimForm) (*plan.Claim, error) {
 		keys, err := unpackOwned(w.Keys)
 		return &plan.Claim{Table: plan.Table{ID: catalog.ID(w.Table), Version: w.Version}, Ask: w.Ask, Keys: keys}, err
 	}),
-	plan.KindBackfillKeys: in(func(op *plan.BackfillKeys) backfillKeysForm {
+	plan.KindBackfillKeys: newOpForm(func(op *plan.BackfillKeys) backfillKeysForm {
 		return backfillKeysForm{Table: uint32(op.Table.ID), Version: op.Table.Version, At: op.At, Keys: packOwned(op.Keys)}
 	}, func(w *backfillKeysForm) (*plan.BackfillKeys, error) {
 		keys, err := unpackOwned(w.Keys)
 		return &plan.BackfillKeys{Table: plan.Table{ID: catalog.ID(w.Table), Version: w.Version}, At: w.At, Keys: keys}, err
 	}),
-	plan.KindFloor: in(func(op *plan.Floor) tableForm {
+	plan.KindFloor: newOpForm(func(op *plan.Floor) tableForm {
 		return tableForm{Table: uint32(op.Collection), Version: op.Version}
 	}, func(w *tableForm) (*plan.Floor, error) {
 		return &plan.Floor{Collection: catalog.ID(w.Table), Version: w.Version}, nil
@@ -156,20 +156,20 @@ type backfillKeysForm struct {
 }
 
 func packOwned(keys plan.OwnedKeys) []byte {
-	return pack(keys, func(dst []byte, k plan.OwnedKey) []byte {
+	return packList(keys, func(dst []byte, k plan.OwnedKey) []byte {
 		dst = binary.AppendUvarint(binary.AppendUvarint(dst, uint64(k.Index)), uint64(k.VShard))
 		return appendBytes(appendBytes(appendBytes(dst, k.Key), k.From), k.To)
 	})
 }
 
 func unpackOwned(b []byte) (plan.OwnedKeys, error) {
-	return unpack(b, 5, func(r *reader) plan.OwnedKey {
-		return plan.OwnedKey{Index: catalog.ID(r.UpTo(1<<32 - 1)), VShard: r.vshard(), Key: r.Bytes(), From: r.owner(), To: r.owner()}
+	return unpackList(b, 5, func(r *reader) plan.OwnedKey {
+		return plan.OwnedKey{Index: catalog.ID(r.UpTo(1<<32 - 1)), VShard: r.readVShard(), Key: r.Bytes(), From: r.readOwner(), To: r.readOwner()}
 	})
 }
 
-// owner reads the reference to the row that owns a unique key. It returns nil if there is none.
-func (r *reader) owner() plan.Owner {
+// readOwner reads the reference to the row that owns a unique key. It returns nil if there is none.
+func (r *reader) readOwner() plan.Owner {
 	b := r.Bytes()
 	switch {
 	case len(b) == 0:
@@ -212,7 +212,7 @@ func packWrite(op *plan.Write) writeForm {
 	f := writeForm{
 		Table: uint32(op.Table.ID), Version: op.Table.Version, Overwrite: op.Overwrite,
 		Returning: packReturning(op.Returning),
-		Rows:      pack(op.Rows, appendRow),
+		Rows:      packList(op.Rows, appendRow),
 	}
 	if op.Conflict != nil {
 		f.Conflict = appendConflict(nil, op.Conflict)
@@ -220,17 +220,17 @@ func packWrite(op *plan.Write) writeForm {
 	return f
 }
 
-func (w *writeForm) write() (plan.Write, error) {
+func (w *writeForm) unpackWrite() (plan.Write, error) {
 	var f fields
 	op := plan.Write{
 		Table:     plan.Table{ID: catalog.ID(w.Table), Version: w.Version},
-		Overwrite: w.Overwrite, Returning: f.returning(w.Returning),
+		Overwrite: w.Overwrite, Returning: f.unpackReturning(w.Returning),
 	}
-	rows, err := unpack(w.Rows, 3, (*reader).row)
-	op.Rows = field(&f, rows, err)
+	rows, err := unpackList(w.Rows, 3, (*reader).readRow)
+	op.Rows = keepFirstError(&f, rows, err)
 	if len(w.Conflict) > 0 {
 		c, err := decodeConflict(w.Conflict)
-		op.Conflict = field(&f, c, err)
+		op.Conflict = keepFirstError(&f, c, err)
 	}
 	return op, f.err
 }
@@ -256,28 +256,28 @@ func decodeConflict(b []byte) (*plan.Conflict, error) {
 	}
 	var f fields
 	c := &plan.Conflict{
-		Columns: f.uint32s(w.Columns), Set: f.assigns(w.Set), Where: f.expr(w.Where), Checks: f.checks(w.Checks),
+		Columns: f.unpackUint32s(w.Columns), Set: f.unpackAssigns(w.Set), Where: f.unpackExpr(w.Where), Checks: f.unpackChecks(w.Checks),
 		Arbiter: catalog.ID(w.Arbiter),
 	}
 	return c, f.err
 }
 
 func packAssigns(as []plan.Assign) []byte {
-	return pack(as, func(dst []byte, a plan.Assign) []byte {
+	return packList(as, func(dst []byte, a plan.Assign) []byte {
 		return appendExpr(binary.AppendUvarint(dst, uint64(a.Column)), a.Value)
 	})
 }
 
-func (f *fields) assigns(p []byte) []plan.Assign {
-	as, err := unpack(p, 2, func(r *reader) plan.Assign {
-		return plan.Assign{Column: uint32(r.UpTo(1<<32 - 1)), Value: r.expr()}
+func (f *fields) unpackAssigns(p []byte) []plan.Assign {
+	as, err := unpackList(p, 2, func(r *reader) plan.Assign {
+		return plan.Assign{Column: uint32(r.UpTo(1<<32 - 1)), Value: r.readExpr()}
 	})
 	for _, a := range as {
 		if a.Value == nil && err == nil {
-			err = malformed("an assignment without a value")
+			err = malformedError("an assignment without a value")
 		}
 	}
-	return field(f, as, err)
+	return keepFirstError(f, as, err)
 }
 
 type checkForm struct {
@@ -287,21 +287,21 @@ type checkForm struct {
 }
 
 func packChecks(cs []plan.RowCheck) []byte {
-	return pack(cs, func(dst []byte, c plan.RowCheck) []byte {
+	return packList(cs, func(dst []byte, c plan.RowCheck) []byte {
 		return appendBytes(dst, marshal(nil, &checkForm{Name: c.Name, Expr: packExpr(c.Expr), NotNull: c.NotNull}))
 	})
 }
 
-func (f *fields) checks(p []byte) []plan.RowCheck {
+func (f *fields) unpackChecks(p []byte) []plan.RowCheck {
 	cs, err := unpackForms(p, func(b []byte) (plan.RowCheck, error) {
 		var w checkForm
 		if err := unmarshal(b, &w); err != nil {
 			return plan.RowCheck{}, err
 		}
 		var f fields
-		return plan.RowCheck{Name: w.Name, Expr: f.expr(w.Expr), NotNull: w.NotNull}, f.err
+		return plan.RowCheck{Name: w.Name, Expr: f.unpackExpr(w.Expr), NotNull: w.NotNull}, f.err
 	})
-	return field(f, cs, err)
+	return keepFirstError(f, cs, err)
 }
 
 type returningForm struct {
@@ -316,17 +316,17 @@ func packReturning(r *plan.Returning) []byte {
 	return marshal(nil, &returningForm{Columns: packUint32s(r.Columns), Project: packExprs(r.Project)})
 }
 
-func (f *fields) returning(p []byte) *plan.Returning {
+func (f *fields) unpackReturning(p []byte) *plan.Returning {
 	if len(p) == 0 {
 		return nil
 	}
 	var w returningForm
 	err := unmarshal(p, &w)
-	field(f, w, err)
+	keepFirstError(f, w, err)
 	if err != nil {
 		return nil
 	}
-	return &plan.Returning{Columns: f.uint32s(w.Columns), Project: f.exprs(w.Project)}
+	return &plan.Returning{Columns: f.unpackUint32s(w.Columns), Project: f.unpackExprs(w.Project)}
 }
 
 // changeForm is the form of PointUpdate, BulkUpdate, PointDelete and BulkDelete.
@@ -348,12 +348,12 @@ func packUpdate(u *plan.Update) changeForm {
 	}
 }
 
-func (f *fields) update(w *changeForm) plan.Update {
-	return plan.Update{Source: f.source(w.Source), Set: f.assigns(w.Set), Checks: f.checks(w.Checks), Returning: f.returning(w.Returning)}
+func (f *fields) unpackUpdate(w *changeForm) plan.Update {
+	return plan.Update{Source: f.unpackSource(w.Source), Set: f.unpackAssigns(w.Set), Checks: f.unpackChecks(w.Checks), Returning: f.unpackReturning(w.Returning)}
 }
 
-func (f *fields) access(w *changeForm) plan.Access {
-	return plan.Access{Index: catalog.ID(w.Index), Span: f.span(w.Span), Spans: f.spans(w.Spans)}
+func (f *fields) unpackAccess(w *changeForm) plan.Access {
+	return plan.Access{Index: catalog.ID(w.Index), Span: f.unpackSpan(w.Span), Spans: f.unpackSpans(w.Spans)}
 }
 
 // tableForm is the form of operations on a whole collection.

@@ -51,7 +51,7 @@ func DecodeError(b []byte) (*dberr.Error, Signal, error) {
 		return nil, NoSignal, err
 	}
 	if w.Position < 0 || w.Position > 1<<31-1 {
-		return nil, NoSignal, malformed("position %d", w.Position)
+		return nil, NoSignal, malformedError("position %d", w.Position)
 	}
 	row, err := unpackStrings(w.Row)
 	if err != nil {

@@ -50,8 +50,8 @@ func (r *ExecuteRequest) Append(dst []byte) []byte {
 		ReadTS: r.ReadTS, TimeoutMS: r.TimeoutMS,
 		Session: packID(r.Idempotency.Session), Sequence: r.Idempotency.Sequence,
 		Request: r.Request, Trace: packID(r.Trace), LockTimeoutMS: r.LockTimeoutMS,
-		Together: pack(r.Together, appendReadPart), Waiter: r.Session, Unchanged: r.Unchanged,
-		User: r.By.User, RequiredPrivileges: pack(r.By.RequiredPrivileges, appendNeed), Catalog: r.By.Catalog, Draft: packID(r.By.Draft), Enforcement: r.By.Enforcement, Job: r.By.Job,
+		Together: packList(r.Together, appendReadPart), Waiter: r.Session, Unchanged: r.Unchanged,
+		User: r.By.User, RequiredPrivileges: packList(r.By.RequiredPrivileges, appendNeed), Catalog: r.By.Catalog, Draft: packID(r.By.Draft), Enforcement: r.By.Enforcement, Job: r.By.Job,
 		Login: r.By.Login, TemporaryRole: r.By.TemporaryRole,
 	}
 	if r.Prepare != nil {
@@ -68,28 +68,28 @@ func DecodeExecuteRequest(b []byte) (*ExecuteRequest, error) {
 	}
 	var f fields
 	op, err := DecodeOp(plan.Kind(w.Kind), w.Op)
-	field(&f, op, err)
+	keepFirstError(&f, op, err)
 	r := &ExecuteRequest{
-		Shard: w.Shard, Epoch: w.Epoch, Op: op, Params: f.values(w.Params), TimeZone: w.TimeZone, Now: w.Now,
-		Txn:    Txn{ID: f.id(w.Txn), Primary: w.Primary, Statement: w.Statement, Snapshot: w.Snapshot, StartTime: w.StartTime},
+		Shard: w.Shard, Epoch: w.Epoch, Op: op, Params: f.unpackValues(w.Params), TimeZone: w.TimeZone, Now: w.Now,
+		Txn:    Txn{ID: f.unpackID(w.Txn), Primary: w.Primary, Statement: w.Statement, Snapshot: w.Snapshot, StartTime: w.StartTime},
 		ReadTS: w.ReadTS, TimeoutMS: w.TimeoutMS,
-		Idempotency: Idempotency{Session: f.id(w.Session), Sequence: w.Sequence},
-		Request:     w.Request, Trace: f.id(w.Trace), LockTimeoutMS: w.LockTimeoutMS,
+		Idempotency: Idempotency{Session: f.unpackID(w.Session), Sequence: w.Sequence},
+		Request:     w.Request, Trace: f.unpackID(w.Trace), LockTimeoutMS: w.LockTimeoutMS,
 		Together: f.readParts(w.Together), Session: w.Waiter, Unchanged: w.Unchanged,
 		By: Principal{
 			User: w.User, RequiredPrivileges: f.needList(w.RequiredPrivileges), Login: w.Login, TemporaryRole: w.TemporaryRole,
-			Catalog: w.Catalog, Draft: f.id(w.Draft), Enforcement: w.Enforcement, Job: w.Job,
+			Catalog: w.Catalog, Draft: f.unpackID(w.Draft), Enforcement: w.Enforcement, Job: w.Job,
 		},
 	}
 	if len(w.Prepare) > 0 {
 		p, err := DecodeOp(plan.KindPrepare, w.Prepare)
-		r.Prepare, _ = field(&f, p, err).(*plan.Prepare)
+		r.Prepare, _ = keepFirstError(&f, p, err).(*plan.Prepare)
 	}
 	switch {
 	case f.err != nil:
 		return nil, f.err
 	case w.TimeoutMS < 0 || w.TimeoutMS > MaxTimeoutMS || w.LockTimeoutMS < 0:
-		return nil, malformed("a timeout of %d ms", w.TimeoutMS)
+		return nil, malformedError("a timeout of %d ms", w.TimeoutMS)
 	}
 	return r, nil
 }
@@ -102,16 +102,16 @@ func appendReadPart(dst []byte, p ReadPart) []byte {
 }
 
 func (f *fields) readParts(p []byte) []ReadPart {
-	parts, err := unpack(p, 5, func(r *reader) ReadPart {
+	parts, err := unpackList(p, 5, func(r *reader) ReadPart {
 		return ReadPart{
 			Shard: uint32(r.UpTo(math.MaxUint32)), Epoch: r.UpTo(math.MaxUint64),
-			First: r.vshard(), Last: r.vshard(), Statement: uint32(r.UpTo(math.MaxUint32)),
+			First: r.readVShard(), Last: r.readVShard(), Statement: uint32(r.UpTo(math.MaxUint32)),
 		}
 	})
 	if len(parts) > MaxTogether {
-		err = malformed("a read of %d shards", len(parts))
+		err = malformedError("a read of %d shards", len(parts))
 	}
-	return field(f, parts, err)
+	return keepFirstError(f, parts, err)
 }
 
 type executeReplyForm struct {
@@ -143,10 +143,10 @@ func DecodeExecuteReply(b []byte) (*ExecuteReply, error) {
 	var f fields
 	r := &ExecuteReply{
 		Affected: w.Affected, CommitTS: w.CommitTS, Outcome: Outcome(w.Outcome), MinCommit: w.MinCommit,
-		PreparedVShards: f.uint16s(w.PreparedVShards), Applied: w.Applied, Term: w.Term, VShards: f.uint16s(w.VShards), Data: w.Data,
+		PreparedVShards: f.unpackUint16s(w.PreparedVShards), Applied: w.Applied, Term: w.Term, VShards: f.unpackUint16s(w.VShards), Data: w.Data,
 	}
 	if f.err == nil && r.Outcome > UnknownOutcome {
-		return nil, malformed("unknown outcome %d", r.Outcome)
+		return nil, malformedError("unknown outcome %d", r.Outcome)
 	}
 	return r, f.err
 }

@@ -24,8 +24,8 @@ type gatewayForm struct {
 	Own        bool
 }
 
-func (f *fields) key(w *gatewayForm) Idempotency {
-	return Idempotency{Session: f.id(w.Key), Sequence: w.Sequence}
+func (f *fields) unpackIdempotency(w *gatewayForm) Idempotency {
+	return Idempotency{Session: f.unpackID(w.Key), Sequence: w.Sequence}
 }
 
 func packFormats(formats []int16) []byte {
@@ -62,13 +62,13 @@ func DecodeGatewayRequest(b []byte) (*GatewayRequest, error) {
 		return nil, err
 	}
 	r := &GatewayRequest{
-		Session: f.session(w.Session), SQL: w.SQL, ParamTypes: f.uint32s(w.ParamTypes),
-		Params: f.values(w.Params), Arguments: w.Arguments, Implicit: w.Implicit, Prepared: f.prepared(w.Prepared),
-		Formats: unpackFormats(w.Data), Idempotency: f.key(w), Catalog: w.Catalog, Own: w.Own,
-		SessionObjects: f.kept(w.SessionID), Locks: f.claims(w.Locks), LockVerb: lock.Verb(w.LockVerb), Operation: f.operation(w.Operation),
+		Session: f.unpackSession(w.Session), SQL: w.SQL, ParamTypes: f.unpackUint32s(w.ParamTypes),
+		Params: f.unpackValues(w.Params), Arguments: w.Arguments, Implicit: w.Implicit, Prepared: f.unpackPrepared(w.Prepared),
+		Formats: unpackFormats(w.Data), Idempotency: f.unpackIdempotency(w), Catalog: w.Catalog, Own: w.Own,
+		SessionObjects: f.unpackSessionObjects(w.SessionID), Locks: f.unpackLockRequests(w.Locks), LockVerb: lock.Verb(w.LockVerb), Operation: f.unpackOperation(w.Operation),
 		Expected: Effect(w.Expected),
 	}
-	return r, f.needs(r.Session)
+	return r, f.requireSession(r.Session)
 }
 
 // Append appends the request's encoding.
@@ -86,10 +86,10 @@ func DecodeDescribeRequest(b []byte) (*DescribeRequest, error) {
 		return nil, err
 	}
 	r := &DescribeRequest{
-		Session: f.session(w.Session), SQL: w.SQL, ParamTypes: f.uint32s(w.ParamTypes), Prepared: f.prepared(w.Prepared),
+		Session: f.unpackSession(w.Session), SQL: w.SQL, ParamTypes: f.unpackUint32s(w.ParamTypes), Prepared: f.unpackPrepared(w.Prepared),
 		Catalog: w.Catalog,
 	}
-	return r, f.needs(r.Session)
+	return r, f.requireSession(r.Session)
 }
 
 // Append appends the request's encoding.
@@ -103,8 +103,8 @@ func DecodeCopyDataRequest(b []byte) (*CopyDataRequest, error) {
 	if err != nil {
 		return nil, err
 	}
-	r := &CopyDataRequest{Session: f.session(w.Session), Data: w.Data, Done: w.Implicit, Fail: w.SQL}
-	return r, f.needs(r.Session)
+	r := &CopyDataRequest{Session: f.unpackSession(w.Session), Data: w.Data, Done: w.Implicit, Fail: w.SQL}
+	return r, f.requireSession(r.Session)
 }
 
 // EndRequest asks a gateway to end the implicit transaction block of a session.
@@ -124,8 +124,8 @@ func DecodeEndRequest(b []byte) (*EndRequest, error) {
 	if err != nil {
 		return nil, err
 	}
-	r := &EndRequest{Session: f.session(w.Session), Commit: w.Implicit}
-	return r, f.needs(r.Session)
+	r := &EndRequest{Session: f.unpackSession(w.Session), Commit: w.Implicit}
+	return r, f.requireSession(r.Session)
 }
 
 // Append encodes a request that consists only of a session ID. Such a request closes the session or
@@ -140,7 +140,7 @@ func DecodeSessionID(b []byte) (SessionID, error) {
 	if err != nil {
 		return SessionID{}, err
 	}
-	id := SessionID(f.id(w.SessionID))
+	id := SessionID(f.unpackID(w.SessionID))
 	return id, f.err
 }
 
@@ -154,7 +154,7 @@ type sessionIDsForm struct{ IDs []byte }
 
 // Append appends the message's encoding.
 func (m SessionIDs) Append(dst []byte) []byte {
-	return marshal(dst, &sessionIDsForm{pack(m, func(dst []byte, id SessionID) []byte { return appendBytes(dst, id[:]) })})
+	return marshal(dst, &sessionIDsForm{packList(m, func(dst []byte, id SessionID) []byte { return appendBytes(dst, id[:]) })})
 }
 
 // DecodeSessionIDs decodes the output of Append.
@@ -164,12 +164,12 @@ func DecodeSessionIDs(b []byte) (SessionIDs, error) {
 		return nil, err
 	}
 	var f fields
-	ids, err := unpack(w.IDs, 1+len(SessionID{}), func(r *reader) SessionID { return f.id(r.Bytes()) })
+	ids, err := unpackList(w.IDs, 1+len(SessionID{}), func(r *reader) SessionID { return f.unpackID(r.Bytes()) })
 	if err == nil {
 		err = f.err
 	}
 	if err == nil && len(ids) > MaxSessionIDs {
-		err = malformed("%d sessions", len(ids))
+		err = malformedError("%d sessions", len(ids))
 	}
 	return ids, err
 }
@@ -179,10 +179,10 @@ func decodeGateway(b []byte) (*gatewayForm, *fields, error) {
 	return w, new(fields), unmarshal(b, w)
 }
 
-// needs returns the first decoding error, or an error if the request has no session.
-func (f *fields) needs(s *Session) error {
+// requireSession returns the first decoding error, or an error if the request has no session.
+func (f *fields) requireSession(s *Session) error {
 	if f.err == nil && s == nil {
-		return malformed("a request without its session")
+		return malformedError("a request without its session")
 	}
 	return f.err
 }

@@ -185,7 +185,7 @@ func (h Header) Append(dst []byte) []byte {
 // safely.
 func DecodeHeader(b []byte) (Header, error) {
 	if len(b) < HeaderSize {
-		return Header{}, malformed("frame header of %d bytes", len(b))
+		return Header{}, malformedError("frame header of %d bytes", len(b))
 	}
 	h := Header{
 		Length:  binary.LittleEndian.Uint32(b),
@@ -202,10 +202,10 @@ func DecodeHeader(b []byte) (Header, error) {
 		limit = uint32(h.Method.MaxRequest())
 	}
 	if h.Type < Request || h.Type > Waits {
-		return Header{}, malformed("frame of unknown type %d", h.Type)
+		return Header{}, malformedError("frame of unknown type %d", h.Type)
 	}
 	if h.Length > limit {
-		return Header{}, malformed("frame of %d bytes, more than %d", h.Length, limit)
+		return Header{}, malformedError("frame of %d bytes, more than %d", h.Length, limit)
 	}
 	return h, nil
 }
@@ -226,6 +226,6 @@ func CheckRow(key, tuple []byte) error {
 	return nil
 }
 
-func malformed(format string, args ...any) error {
+func malformedError(format string, args ...any) error {
 	return dberr.New(dberr.ProtocolViolation, "malformed message: "+format, args...)
 }

@@ -47,7 +47,7 @@ func DecodeKeyspaceRequest(b []byte) (*KeyspaceRequest, error) {
 	}
 	var f fields
 	op, err := DecodeOp(plan.Kind(w.Kind), w.Op)
-	r := &KeyspaceRequest{field(&f, op, err), w.User, w.Catalog, Idempotency{f.id(w.Session), w.Sequence}}
+	r := &KeyspaceRequest{keepFirstError(&f, op, err), w.User, w.Catalog, Idempotency{f.unpackID(w.Session), w.Sequence}}
 	return r, f.err
 }
 
@@ -56,7 +56,7 @@ const maxWait = time.Minute
 
 // keyspaceOps holds the codecs of the operations on keyspaces.
 var keyspaceOps = map[plan.Kind]opForm{
-	plan.KindKeyspaceRun: in(func(op *plan.KeyspaceRun) runForm {
+	plan.KindKeyspaceRun: newOpForm(func(op *plan.KeyspaceRun) runForm {
 		return runForm{uint32(op.Table.ID), op.Table.Version, op.Batch, uint16(op.Privileges), op.Writes, op.Unbatched, op.First, op.Last}
 	}, func(w *runForm) (*plan.KeyspaceRun, error) {
 		return &plan.KeyspaceRun{
@@ -64,7 +64,7 @@ var keyspaceOps = map[plan.Kind]opForm{
 			Writes: w.Writes, Unbatched: w.Unbatched, First: w.First, Last: w.Last,
 		}, nil
 	}),
-	plan.KindKeyspaceAwait: in(func(op *plan.KeyspaceAwait) awaitForm {
+	plan.KindKeyspaceAwait: newOpForm(func(op *plan.KeyspaceAwait) awaitForm {
 		return awaitForm{uint32(op.Table.ID), op.Table.Version, op.Command, op.Since, int64(op.Wait), op.First, op.Last}
 	}, func(w *awaitForm) (*plan.KeyspaceAwait, error) {
 		return &plan.KeyspaceAwait{
@@ -72,35 +72,35 @@ var keyspaceOps = map[plan.Kind]opForm{
 			Wait: time.Duration(w.Wait), First: w.First, Last: w.Last,
 		}, checkWait(w.Wait)
 	}),
-	plan.KindKeyspaceGet: in(func(op *plan.KeyspaceGet) itemsForm { return packItems(op.Table, packKeys(op.Keys)) },
+	plan.KindKeyspaceGet: newOpForm(func(op *plan.KeyspaceGet) itemsForm { return packItems(op.Table, packKeys(op.Keys)) },
 		func(w *itemsForm) (*plan.KeyspaceGet, error) {
-			keys, err := unpack(w.Items, 2, (*reader).key)
+			keys, err := unpackList(w.Items, 2, (*reader).readKey)
 			return &plan.KeyspaceGet{Table: w.table(), Keys: keys}, err
 		}),
-	plan.KindKeyspaceLend: in(func(op *plan.KeyspaceLend) lendForm {
+	plan.KindKeyspaceLend: newOpForm(func(op *plan.KeyspaceLend) lendForm {
 		return lendForm{uint32(op.Table.ID), op.Table.Version, packKeys(op.Keys), op.Limit}
 	}, func(w *lendForm) (*plan.KeyspaceLend, error) {
-		keys, err := unpack(w.Keys, 2, (*reader).key)
+		keys, err := unpackList(w.Keys, 2, (*reader).readKey)
 		return &plan.KeyspaceLend{Table: plan.Table{ID: catalog.ID(w.Table), Version: w.Version}, Keys: keys, Limit: w.Limit}, err
 	}),
-	plan.KindKeyspaceStore: in(func(op *plan.KeyspaceStore) itemsForm { return packItems(op.Table, pack(op.Rows, appendRow)) },
+	plan.KindKeyspaceStore: newOpForm(func(op *plan.KeyspaceStore) itemsForm { return packItems(op.Table, packList(op.Rows, appendRow)) },
 		func(w *itemsForm) (*plan.KeyspaceStore, error) {
-			rows, err := unpack(w.Items, 3, (*reader).row)
+			rows, err := unpackList(w.Items, 3, (*reader).readRow)
 			return &plan.KeyspaceStore{Table: w.table(), Rows: rows}, err
 		}),
-	plan.KindKeyspaceScan: in(func(op *plan.KeyspaceScan) itemsForm {
+	plan.KindKeyspaceScan: newOpForm(func(op *plan.KeyspaceScan) itemsForm {
 		return packItems(op.Table, appendBool(appendOptional(nil, op.After), op.Bare))
 	}, func(w *itemsForm) (*plan.KeyspaceScan, error) {
 		r := &reader{bytereader.New(w.Items)}
-		op := &plan.KeyspaceScan{Table: w.table(), After: r.optional(), Bare: r.bool()}
-		return op, r.end()
+		op := &plan.KeyspaceScan{Table: w.table(), After: r.readOptionalBytes(), Bare: r.readBool()}
+		return op, r.checkEnd()
 	}),
-	plan.KindFeed: in(func(op *plan.Feed) feedForm {
+	plan.KindFeed: newOpForm(func(op *plan.Feed) feedForm {
 		return feedForm{uint8(op.Verb), op.ID, op.Data, op.Taken, int64(op.Wait), op.Number, int64(op.Age)}
 	},
 		func(w *feedForm) (*plan.Feed, error) {
 			if plan.FeedVerb(w.Verb) > plan.FeedMissed {
-				return nil, malformed("a feed is asked for %d", w.Verb)
+				return nil, malformedError("a feed is asked for %d", w.Verb)
 			}
 			return &plan.Feed{
 				Verb: plan.FeedVerb(w.Verb), ID: w.ID, Data: w.Data, Taken: w.Taken, Wait: time.Duration(w.Wait),
@@ -162,7 +162,7 @@ func (w *itemsForm) table() plan.Table {
 
 func checkWait(ns int64) error {
 	if ns < 0 || ns > int64(maxWait) {
-		return malformed("a wait of %d ns", ns)
+		return malformedError("a wait of %d ns", ns)
 	}
 	return nil
 }
@@ -171,6 +171,6 @@ func appendRow(dst []byte, r plan.Row) []byte {
 	return appendBytes(appendBytes(binary.AppendUvarint(dst, uint64(r.VShard)), r.Key), r.Tuple)
 }
 
-func (r *reader) row() plan.Row {
-	return plan.Row{VShard: r.vshard(), Key: r.Bytes(), Tuple: r.Bytes()}
+func (r *reader) readRow() plan.Row {
+	return plan.Row{VShard: r.readVShard(), Key: r.Bytes(), Tuple: r.Bytes()}
 }

@@ -8,28 +8,28 @@ import (
 
 // kvOps holds the codecs of the key-value operations.
 var kvOps = map[plan.Kind]opForm{
-	plan.KindKVGet: in(func(op *plan.KVGet) kvForm { return packKV(op.Table, op.Key) },
+	plan.KindKVGet: newOpForm(func(op *plan.KVGet) kvForm { return packKV(op.Table, op.Key) },
 		func(w *kvForm) (*plan.KVGet, error) {
-			key, err := w.key()
+			key, err := w.unpackKey()
 			return &plan.KVGet{Table: w.table(), Key: key}, err
 		}),
-	plan.KindKVPut: in(func(op *plan.KVPut) kvForm {
+	plan.KindKVPut: newOpForm(func(op *plan.KVPut) kvForm {
 		f := packKV(op.Table, op.Key)
 		f.Value, f.NX, f.XX, f.TTL = op.Value, op.NX, op.XX, op.TTL
 		return f
 	}, func(w *kvForm) (*plan.KVPut, error) {
-		key, err := w.key()
+		key, err := w.unpackKey()
 		if err == nil && w.TTL < 0 {
-			err = malformed("a time to live of %d ms", w.TTL)
+			err = malformedError("a time to live of %d ms", w.TTL)
 		}
 		return &plan.KVPut{Table: w.table(), Key: key, Value: w.Value, NX: w.NX, XX: w.XX, TTL: w.TTL}, err
 	}),
-	plan.KindKVDelete: in(func(op *plan.KVDelete) kvForm { return packKV(op.Table, op.Key) },
+	plan.KindKVDelete: newOpForm(func(op *plan.KVDelete) kvForm { return packKV(op.Table, op.Key) },
 		func(w *kvForm) (*plan.KVDelete, error) {
-			key, err := w.key()
+			key, err := w.unpackKey()
 			return &plan.KVDelete{Table: w.table(), Key: key}, err
 		}),
-	plan.KindKVScan: in(func(op *plan.KVScan) tableForm {
+	plan.KindKVScan: newOpForm(func(op *plan.KVScan) tableForm {
 		f := packTable(op.Table)
 		f.After = op.After
 		return f
@@ -55,8 +55,8 @@ func (w *kvForm) table() plan.Table {
 	return plan.Table{ID: catalog.ID(w.Table), Version: w.Version}
 }
 
-func (w *kvForm) key() (plan.Key, error) {
+func (w *kvForm) unpackKey() (plan.Key, error) {
 	r := &reader{bytereader.New(w.Key)}
-	key := r.key()
-	return key, r.end()
+	key := r.readKey()
+	return key, r.checkEnd()
 }

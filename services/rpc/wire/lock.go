@@ -15,18 +15,18 @@ func (id SessionID) Short() uint64 {
 
 // lockOps holds the codecs of the operations on locks.
 var lockOps = map[plan.Kind]opForm{
-	plan.KindLocking: in(func(op *plan.Locking) lockingForm {
-		return lockingForm{uint8(op.Verb), PackLockRequests(op.Requests), pack(op.IDs, binary.AppendUvarint), int64(op.Wait), packID(op.Txn), op.StartTime}
+	plan.KindLocking: newOpForm(func(op *plan.Locking) lockingForm {
+		return lockingForm{uint8(op.Verb), PackLockRequests(op.Requests), packList(op.IDs, binary.AppendUvarint), int64(op.Wait), packID(op.Txn), op.StartTime}
 	}, func(w *lockingForm) (*plan.Locking, error) {
 		var f fields
-		ids, err := unpack(w.IDs, 1, (*reader).Uvarint)
+		ids, err := unpackList(w.IDs, 1, (*reader).Uvarint)
 		op := &plan.Locking{
-			Verb: lock.Verb(w.Verb), Requests: f.claims(w.Claims), IDs: field(&f, ids, err),
-			Wait: time.Duration(w.Wait), Txn: f.id(w.Txn), StartTime: w.StartTime,
+			Verb: lock.Verb(w.Verb), Requests: f.unpackLockRequests(w.Claims), IDs: keepFirstError(&f, ids, err),
+			Wait: time.Duration(w.Wait), Txn: f.unpackID(w.Txn), StartTime: w.StartTime,
 		}
 		one := op.Verb == lock.Acquire || op.Verb == lock.Try || op.Verb == lock.Watch
 		if f.err == nil && (op.Verb < lock.Acquire || op.Verb > lock.List || one && len(op.Requests) != 1) {
-			return nil, malformed("verb %d with %d claims", op.Verb, len(op.Requests))
+			return nil, malformedError("verb %d with %d claims", op.Verb, len(op.Requests))
 		}
 		return op, f.err
 	}),
@@ -43,7 +43,7 @@ type lockingForm struct {
 
 // PackLockRequests encodes lock requests for transmission and storage.
 func PackLockRequests(claims []lock.Request) []byte {
-	return pack(claims, func(dst []byte, c lock.Request) []byte {
+	return packList(claims, func(dst []byte, c lock.Request) []byte {
 		for _, n := range [...]uint64{c.ID, uint64(c.Key.Space), c.Key.Number, uint64(c.Mode), c.Session, uint64(uint32(c.PID)), c.Count} {
 			dst = binary.AppendUvarint(dst, n)
 		}
@@ -53,16 +53,16 @@ func PackLockRequests(claims []lock.Request) []byte {
 
 // UnpackLockRequests decodes the output of PackLockRequests.
 func UnpackLockRequests(p []byte) ([]lock.Request, error) {
-	return unpack(p, 10, func(r *reader) lock.Request {
+	return unpackList(p, 10, func(r *reader) lock.Request {
 		return lock.Request{
 			ID: r.Uvarint(), Key: lock.Key{Space: lock.Space(r.UpTo(uint64(lock.Gateway))), Number: r.Uvarint()},
 			Mode: lock.Mode(r.UpTo(uint64(lock.AccessExclusive))), Session: r.Uvarint(), PID: int32(r.UpTo(1<<32 - 1)),
-			Count: r.Uvarint(), Implicit: r.bool(), Volatile: r.bool(), Waits: r.Varint(),
+			Count: r.Uvarint(), Implicit: r.readBool(), Volatile: r.readBool(), Waits: r.Varint(),
 		}
 	})
 }
 
-func (f *fields) claims(p []byte) []lock.Request {
+func (f *fields) unpackLockRequests(p []byte) []lock.Request {
 	claims, err := UnpackLockRequests(p)
-	return field(f, claims, err)
+	return keepFirstError(f, claims, err)
 }

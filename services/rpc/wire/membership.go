@@ -66,7 +66,7 @@ func DecodeTimestampsRequest(b []byte) (*TimestampsRequest, error) {
 		return nil, err
 	}
 	if w.N < 1 || w.N > MaxTimestamps {
-		return nil, malformed("%d timestamps asked for", w.N)
+		return nil, malformedError("%d timestamps asked for", w.N)
 	}
 	return &TimestampsRequest{N: int(w.N), Oldest: w.U}, nil
 }

@@ -8,57 +8,57 @@ import (
 
 // txnOps holds the codecs of the operations on transactions.
 var txnOps = map[plan.Kind]opForm{
-	plan.KindPrepare: in(func(op *plan.Prepare) txnForm {
+	plan.KindPrepare: newOpForm(func(op *plan.Prepare) txnForm {
 		return txnForm{Txn: packID(op.Txn), Primary: op.Primary, Statements: op.Statements}
 	}, func(w *txnForm) (*plan.Prepare, error) {
-		id, err := w.id()
+		id, err := w.unpackTxnID()
 		return &plan.Prepare{Txn: id, Primary: w.Primary, Statements: w.Statements}, err
 	}),
-	plan.KindDecide: in(func(op *plan.Decide) txnForm {
+	plan.KindDecide: newOpForm(func(op *plan.Decide) txnForm {
 		return txnForm{Txn: packID(op.Txn), Primary: op.Primary, Commit: op.Commit, Participants: packUint16s(op.Participants), Affected: op.Affected}
 	}, func(w *txnForm) (*plan.Decide, error) {
 		var f fields
-		return &plan.Decide{Txn: f.id(w.Txn), Primary: w.Primary, Commit: w.Commit, Participants: f.uint16s(w.Participants), Affected: w.Affected}, f.err
+		return &plan.Decide{Txn: f.unpackID(w.Txn), Primary: w.Primary, Commit: w.Commit, Participants: f.unpackUint16s(w.Participants), Affected: w.Affected}, f.err
 	}),
-	plan.KindCommit: in(func(op *plan.Commit) txnForm {
+	plan.KindCommit: newOpForm(func(op *plan.Commit) txnForm {
 		return txnForm{Txn: packID(op.Txn), Primary: op.Primary, Statements: op.Statements, Affected: op.Affected, Participants: packUint16s(op.Participants)}
 	}, func(w *txnForm) (*plan.Commit, error) {
 		var f fields
-		return &plan.Commit{Txn: f.id(w.Txn), Primary: w.Primary, Statements: w.Statements, Affected: w.Affected, Participants: f.uint16s(w.Participants)}, f.err
+		return &plan.Commit{Txn: f.unpackID(w.Txn), Primary: w.Primary, Statements: w.Statements, Affected: w.Affected, Participants: f.unpackUint16s(w.Participants)}, f.err
 	}),
-	plan.KindInquire: in(func(op *plan.Inquire) txnForm {
+	plan.KindInquire: newOpForm(func(op *plan.Inquire) txnForm {
 		return txnForm{Txn: packID(op.Txn), Primary: op.Primary, Wait: op.Wait}
 	}, func(w *txnForm) (*plan.Inquire, error) {
-		id, err := w.id()
+		id, err := w.unpackTxnID()
 		return &plan.Inquire{Txn: id, Primary: w.Primary, Wait: w.Wait}, err
 	}),
-	plan.KindRelease: in(func(op *plan.Release) txnForm {
+	plan.KindRelease: newOpForm(func(op *plan.Release) txnForm {
 		return txnForm{Txn: packID(op.Txn), Statements: op.From}
 	}, func(w *txnForm) (*plan.Release, error) {
-		id, err := w.id()
+		id, err := w.unpackTxnID()
 		return &plan.Release{Txn: id, From: w.Statements}, err
 	}),
-	plan.KindCancel: in(func(op *plan.Cancel) txnForm { return txnForm{Commit: op.Request} },
+	plan.KindCancel: newOpForm(func(op *plan.Cancel) txnForm { return txnForm{Commit: op.Request} },
 		func(w *txnForm) (*plan.Cancel, error) { return &plan.Cancel{Request: w.Commit}, nil }),
-	plan.KindResolve: in(func(op *plan.Resolve) listForm {
-		return listForm{Outcomes: pack(op.Outcomes, appendOutcome), Lazy: op.Lazy}
+	plan.KindResolve: newOpForm(func(op *plan.Resolve) listForm {
+		return listForm{Outcomes: packList(op.Outcomes, appendOutcome), Lazy: op.Lazy}
 	},
 		func(w *listForm) (*plan.Resolve, error) {
-			os, err := unpack(w.Outcomes, 19, (*reader).outcome)
+			os, err := unpackList(w.Outcomes, 19, (*reader).readOutcome)
 			return &plan.Resolve{Outcomes: os, Lazy: w.Lazy}, err
 		}),
-	plan.KindRenew: in(func(op *plan.Renew) listForm { return listForm{Txns: pack(op.Txns, appendTxnID)} },
+	plan.KindRenew: newOpForm(func(op *plan.Renew) listForm { return listForm{Txns: packList(op.Txns, appendTxnID)} },
 		func(w *listForm) (*plan.Renew, error) {
-			ids, err := unpack(w.Txns, 16, (*reader).txnID)
+			ids, err := unpackList(w.Txns, 16, (*reader).txnID)
 			return &plan.Renew{Txns: ids}, err
 		}),
-	plan.KindSettle: in(func(op *plan.Settle) settleForm {
+	plan.KindSettle: newOpForm(func(op *plan.Settle) settleForm {
 		return settleForm{Session: packID(op.Session), First: op.First, Last: op.Last}
 	}, func(w *settleForm) (*plan.Settle, error) {
 		var f fields
-		op := &plan.Settle{Session: f.id(w.Session), First: w.First, Last: w.Last}
+		op := &plan.Settle{Session: f.unpackID(w.Session), First: w.First, Last: w.Last}
 		if f.err == nil && (w.First == 0 || w.Last < w.First) {
-			return nil, malformed("evaluations %d to %d", w.First, w.Last)
+			return nil, malformedError("evaluations %d to %d", w.First, w.Last)
 		}
 		return op, f.err
 	}),
@@ -75,9 +75,9 @@ type txnForm struct {
 	Affected     int64
 }
 
-func (w *txnForm) id() (plan.TxnID, error) {
+func (w *txnForm) unpackTxnID() (plan.TxnID, error) {
 	var f fields
-	id := plan.TxnID(f.id(w.Txn))
+	id := plan.TxnID(f.unpackID(w.Txn))
 	return id, f.err
 }
 
@@ -101,10 +101,10 @@ func appendOutcome(dst []byte, o plan.Outcome) []byte {
 	return appendList(dst, o.PreparedVShards, func(dst []byte, m uint16) []byte { return binary.AppendUvarint(dst, uint64(m)) })
 }
 
-func (r *reader) outcome() plan.Outcome {
+func (r *reader) readOutcome() plan.Outcome {
 	return plan.Outcome{
 		Txn: r.txnID(), Primary: uint16(r.UpTo(1<<16 - 1)), Commit: r.Uvarint(),
-		PreparedVShards: list(r, 1, func(r *reader) uint16 { return uint16(r.UpTo(1<<16 - 1)) }),
+		PreparedVShards: readList(r, 1, func(r *reader) uint16 { return uint16(r.UpTo(1<<16 - 1)) }),
 	}
 }
 

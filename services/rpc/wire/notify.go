@@ -84,7 +84,7 @@ type postForm struct {
 
 // Append appends the post's encoding.
 func (p *NotifyBatch) Append(dst []byte) []byte {
-	return marshal(dst, &postForm{p.Sender, pack(p.Messages, func(dst []byte, l NotifyMessage) []byte {
+	return marshal(dst, &postForm{p.Sender, packList(p.Messages, func(dst []byte, l NotifyMessage) []byte {
 		dst = binary.AppendUvarint(append(binary.AppendUvarint(dst, l.Number), byte(l.Kind)), l.Of)
 		return appendList(dst, l.Notifications, func(dst []byte, n Notification) []byte {
 			return appendString(appendString(binary.AppendVarint(dst, int64(n.PID)), n.Channel), n.Payload)
@@ -98,9 +98,9 @@ func DecodeNotifyBatch(b []byte) (*NotifyBatch, error) {
 	if err := unmarshal(b, &w); err != nil {
 		return nil, err
 	}
-	letters, err := unpack(w.Letters, 4, func(r *reader) NotifyMessage {
-		return NotifyMessage{r.Uvarint(), NotifyKind(r.UpTo(uint64(NotifyMissed))), r.Uvarint(), list(r, 4, func(r *reader) Notification {
-			return Notification{int32(r.Varint()), r.string(), r.string()}
+	letters, err := unpackList(w.Letters, 4, func(r *reader) NotifyMessage {
+		return NotifyMessage{r.Uvarint(), NotifyKind(r.UpTo(uint64(NotifyMissed))), r.Uvarint(), readList(r, 4, func(r *reader) Notification {
+			return Notification{int32(r.Varint()), r.readString(), r.readString()}
 		})}
 	})
 	return &NotifyBatch{w.Sender, letters}, err

@@ -23,9 +23,9 @@ var ops = func() (all [256]opForm) {
 	return all
 }()
 
-// in returns the codec that encodes an operation as the struct F, which pack fills and unpack
+// newOpForm returns the codec that encodes an operation as the struct F, which pack fills and unpack
 // reads.
-func in[F any, O plan.Op](pack func(O) F, unpack func(*F) (O, error)) opForm {
+func newOpForm[F any, O plan.Op](pack func(O) F, unpack func(*F) (O, error)) opForm {
 	return opForm{
 		append: func(dst []byte, op plan.Op) []byte {
 			f := pack(op.(O))
@@ -55,5 +55,5 @@ func DecodeOp(k plan.Kind, b []byte) (plan.Op, error) {
 	if f := ops[k]; f.decode != nil {
 		return f.decode(b)
 	}
-	return nil, malformed("operation of unknown kind %d", k)
+	return nil, malformedError("operation of unknown kind %d", k)
 }

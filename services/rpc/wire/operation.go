@@ -78,20 +78,20 @@ func packOperation(o *Operation) []byte {
 	return b
 }
 
-func (f *fields) operation(p []byte) *Operation {
+func (f *fields) unpackOperation(p []byte) *Operation {
 	if len(p) == 0 {
 		return nil
 	}
 	r := &reader{bytereader.New(p)}
 	o := &Operation{
-		Verb: Verb(r.Byte()), Schema: r.string(), Collection: r.string(),
-		Key: list(r, 1, (*reader).string), Document: r.string(),
-		IfMatch: list(r, 1, (*reader).string), IfAbsent: r.bool(),
-		Cursor: r.string(), Limit: int(r.Varint()),
+		Verb: Verb(r.Byte()), Schema: r.readString(), Collection: r.readString(),
+		Key: readList(r, 1, (*reader).readString), Document: r.readString(),
+		IfMatch: readList(r, 1, (*reader).readString), IfAbsent: r.readBool(),
+		Cursor: r.readString(), Limit: int(r.Varint()),
 	}
 	if o.Verb == Ingest {
 		points, err := series.DecodePoints(r.Bytes())
-		o.Points = field(f, points, err)
+		o.Points = keepFirstError(f, points, err)
 	}
-	return field(f, o, r.end())
+	return keepFirstError(f, o, r.checkEnd())
 }

@@ -12,15 +12,15 @@ import (
 // reader decodes the packed fields of a message.
 type reader struct{ bytereader.Reader }
 
-func (r *reader) fail(format string, args ...any) { r.Fail(malformed(format, args...)) }
+func (r *reader) fail(format string, args ...any) { r.Fail(malformedError(format, args...)) }
 
-func (r *reader) bool() bool { return r.Byte() != 0 }
+func (r *reader) readBool() bool { return r.Byte() != 0 }
 
-func (r *reader) string() string { return string(r.Bytes()) }
+func (r *reader) readString() string { return string(r.Bytes()) }
 
-// optional reads bytes that may be nil.
-func (r *reader) optional() []byte {
-	if !r.bool() {
+// readOptionalBytes reads bytes that may be nil.
+func (r *reader) readOptionalBytes() []byte {
+	if !r.readBool() {
 		return nil
 	}
 	p := r.Bytes()
@@ -30,7 +30,7 @@ func (r *reader) optional() []byte {
 	return p
 }
 
-func (r *reader) typ() value.Type {
+func (r *reader) readType() value.Type {
 	t, rest, err := value.DecodeType(r.Rest())
 	if err != nil {
 		r.fail("%v", err)
@@ -40,7 +40,7 @@ func (r *reader) typ() value.Type {
 	return t
 }
 
-func (r *reader) value() value.Value {
+func (r *reader) readValue() value.Value {
 	v, rest, err := value.DecodeValue(r.Rest())
 	if err != nil {
 		r.fail("%v", err)
@@ -50,9 +50,9 @@ func (r *reader) value() value.Value {
 	return v
 }
 
-// expr reads an expression that may be nil.
-func (r *reader) expr() expr.Expr {
-	if !r.bool() || r.Err() != nil {
+// readExpr reads an expression that may be nil.
+func (r *reader) readExpr() expr.Expr {
+	if !r.readBool() || r.Err() != nil {
 		return nil
 	}
 	e, rest, err := expr.Decode(r.Rest())
@@ -64,20 +64,20 @@ func (r *reader) expr() expr.Expr {
 	return e
 }
 
-// end returns the first error, or an error if bytes are left over.
-func (r *reader) end() error {
+// checkEnd returns the first error, or an error if bytes are left over.
+func (r *reader) checkEnd() error {
 	err := r.End()
 	if err == nil {
 		return nil
 	}
 	if _, typed := dberr.As(err); !typed {
-		return malformed("%v", err)
+		return malformedError("%v", err)
 	}
 	return err
 }
 
-// list reads a list of elements. It returns nil for an empty list.
-func list[T any](r *reader, least int, one func(*reader) T) []T {
+// readList reads a list of elements. It returns nil for an empty list.
+func readList[T any](r *reader, least int, one func(*reader) T) []T {
 	n := r.Count(least)
 	if n == 0 {
 		return nil
@@ -135,51 +135,51 @@ func appendExpr(dst []byte, e expr.Expr) []byte {
 // as nil.
 
 func packUint32s(xs []uint32) []byte {
-	return pack(xs, func(dst []byte, x uint32) []byte { return binary.AppendUvarint(dst, uint64(x)) })
+	return packList(xs, func(dst []byte, x uint32) []byte { return binary.AppendUvarint(dst, uint64(x)) })
 }
 
 func unpackUint32s(p []byte) ([]uint32, error) {
-	return unpack(p, 1, func(r *reader) uint32 { return uint32(r.UpTo(1<<32 - 1)) })
+	return unpackList(p, 1, func(r *reader) uint32 { return uint32(r.UpTo(1<<32 - 1)) })
 }
 
 func packUint16s(xs []uint16) []byte {
-	return pack(xs, func(dst []byte, x uint16) []byte { return binary.AppendUvarint(dst, uint64(x)) })
+	return packList(xs, func(dst []byte, x uint16) []byte { return binary.AppendUvarint(dst, uint64(x)) })
 }
 
 func unpackUint16s(p []byte) ([]uint16, error) {
-	return unpack(p, 1, func(r *reader) uint16 { return uint16(r.UpTo(1<<16 - 1)) })
+	return unpackList(p, 1, func(r *reader) uint16 { return uint16(r.UpTo(1<<16 - 1)) })
 }
 
-func packTypes(ts []value.Type) []byte { return pack(ts, value.AppendType) }
+func packTypes(ts []value.Type) []byte { return packList(ts, value.AppendType) }
 
-func unpackTypes(p []byte) ([]value.Type, error) { return unpack(p, 4, (*reader).typ) }
+func unpackTypes(p []byte) ([]value.Type, error) { return unpackList(p, 4, (*reader).readType) }
 
-func packValues(vs []value.Value) []byte { return pack(vs, value.AppendValue) }
+func packValues(vs []value.Value) []byte { return packList(vs, value.AppendValue) }
 
-func unpackValues(p []byte) ([]value.Value, error) { return unpack(p, 4, (*reader).value) }
+func unpackValues(p []byte) ([]value.Value, error) { return unpackList(p, 4, (*reader).readValue) }
 
-func packExprs(es []expr.Expr) []byte { return pack(es, appendExpr) }
+func packExprs(es []expr.Expr) []byte { return packList(es, appendExpr) }
 
-func unpackExprs(p []byte) ([]expr.Expr, error) { return unpack(p, 1, (*reader).expr) }
+func unpackExprs(p []byte) ([]expr.Expr, error) { return unpackList(p, 1, (*reader).readExpr) }
 
-func packStrings(ss []string) []byte { return pack(ss, appendString) }
+func packStrings(ss []string) []byte { return packList(ss, appendString) }
 
-func unpackStrings(p []byte) ([]string, error) { return unpack(p, 1, (*reader).string) }
+func unpackStrings(p []byte) ([]string, error) { return unpackList(p, 1, (*reader).readString) }
 
-func pack[T any](xs []T, one func([]byte, T) []byte) []byte {
+func packList[T any](xs []T, one func([]byte, T) []byte) []byte {
 	if len(xs) == 0 {
 		return nil
 	}
 	return appendList(nil, xs, one)
 }
 
-func unpack[T any](p []byte, least int, one func(*reader) T) ([]T, error) {
+func unpackList[T any](p []byte, least int, one func(*reader) T) ([]T, error) {
 	if len(p) == 0 {
 		return nil, nil
 	}
 	r := &reader{bytereader.New(p)}
-	out := list(r, least, one)
-	return out, r.end()
+	out := readList(r, least, one)
+	return out, r.checkEnd()
 }
 
 // packID returns nil for the zero ID.
@@ -192,7 +192,7 @@ func packID(id [16]byte) []byte {
 
 func unpackID(p []byte) (id [16]byte, err error) {
 	if len(p) != 0 && len(p) != len(id) {
-		return id, malformed("an ID of %d bytes", len(p))
+		return id, malformedError("an ID of %d bytes", len(p))
 	}
 	copy(id[:], p)
 	return id, nil
@@ -201,43 +201,52 @@ func unpackID(p []byte) (id [16]byte, err error) {
 // fields unpacks the fields of a form and keeps the first error.
 type fields struct{ err error }
 
-func field[T any](f *fields, v T, err error) T {
+func keepFirstError[T any](f *fields, v T, err error) T {
 	if f.err == nil {
 		f.err = err
 	}
 	return v
 }
 
-func (f *fields) uint32s(p []byte) []uint32 { v, err := unpackUint32s(p); return field(f, v, err) }
-func (f *fields) uint16s(p []byte) []uint16 { v, err := unpackUint16s(p); return field(f, v, err) }
-func (f *fields) strings(p []byte) []string { v, err := unpackStrings(p); return field(f, v, err) }
-func (f *fields) types(p []byte) []value.Type {
+func (f *fields) unpackUint32s(p []byte) []uint32 {
+	v, err := unpackUint32s(p)
+	return keepFirstError(f, v, err)
+}
+func (f *fields) unpackUint16s(p []byte) []uint16 {
+	v, err := unpackUint16s(p)
+	return keepFirstError(f, v, err)
+}
+func (f *fields) unpackStrings(p []byte) []string {
+	v, err := unpackStrings(p)
+	return keepFirstError(f, v, err)
+}
+func (f *fields) unpackTypes(p []byte) []value.Type {
 	v, err := unpackTypes(p)
-	return field(f, v, err)
+	return keepFirstError(f, v, err)
 }
-func (f *fields) values(p []byte) []value.Value {
+func (f *fields) unpackValues(p []byte) []value.Value {
 	v, err := unpackValues(p)
-	return field(f, v, err)
+	return keepFirstError(f, v, err)
 }
-func (f *fields) exprs(p []byte) []expr.Expr {
+func (f *fields) unpackExprs(p []byte) []expr.Expr {
 	v, err := unpackExprs(p)
 	for _, e := range v {
 		if e == nil && err == nil {
-			err = malformed("an empty expression in a list")
+			err = malformedError("an empty expression in a list")
 		}
 	}
-	return field(f, v, err)
+	return keepFirstError(f, v, err)
 }
-func (f *fields) id(p []byte) [16]byte { v, err := unpackID(p); return field(f, v, err) }
+func (f *fields) unpackID(p []byte) [16]byte { v, err := unpackID(p); return keepFirstError(f, v, err) }
 
-// expr unpacks a single expression, or returns nil if p is empty.
-func (f *fields) expr(p []byte) expr.Expr {
+// unpackExpr unpacks a single expression, or returns nil if p is empty.
+func (f *fields) unpackExpr(p []byte) expr.Expr {
 	if len(p) == 0 {
 		return nil
 	}
 	r := &reader{bytereader.New(p)}
-	e := r.expr()
-	return field(f, e, r.end())
+	e := r.readExpr()
+	return keepFirstError(f, e, r.checkEnd())
 }
 
 func packExpr(e expr.Expr) []byte {
@@ -250,7 +259,7 @@ func packExpr(e expr.Expr) []byte {
 // unpackForms reads a list of bodies and decodes each with the function one.
 func unpackForms[T any](p []byte, one func([]byte) (T, error)) ([]T, error) {
 	var err error
-	out, listErr := unpack(p, 2, func(r *reader) T {
+	out, listErr := unpackList(p, 2, func(r *reader) T {
 		v, oneErr := one(r.Bytes())
 		if err == nil {
 			err = oneErr

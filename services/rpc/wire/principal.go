@@ -39,12 +39,12 @@ func appendNeed(dst []byte, n plan.RequiredPrivilege) []byte {
 
 func (f *fields) needList(p []byte) []plan.RequiredPrivilege {
 	number := func(r *reader) uint32 { return uint32(r.UpTo(math.MaxUint32)) }
-	needs, err := unpack(p, 9, func(r *reader) plan.RequiredPrivilege {
+	needs, err := unpackList(p, 9, func(r *reader) plan.RequiredPrivilege {
 		return plan.RequiredPrivilege{
 			Privileges: catalog.Privileges(r.UpTo(math.MaxUint16)),
 			Table:      plan.Table{ID: catalog.ID(number(r)), Version: number(r)}, Function: catalog.ID(number(r)),
-			Policies: r.UpTo(math.MaxUint64), Columns: list(r, 1, number), AnyColumn: r.bool(), As: r.string(), Schema: r.string(),
+			Policies: r.UpTo(math.MaxUint64), Columns: readList(r, 1, number), AnyColumn: r.readBool(), As: r.readString(), Schema: r.readString(),
 		}
 	})
-	return field(f, needs, err)
+	return keepFirstError(f, needs, err)
 }

@@ -63,7 +63,7 @@ func appendEntry(dst []byte, e RaftEntry) []byte {
 }
 
 func readEntry(r *reader) RaftEntry {
-	return RaftEntry{Index: r.Uvarint(), Term: r.Uvarint(), Type: r.Byte(), AppendedAt: r.Varint(), Data: r.optional(), Extensions: r.optional()}
+	return RaftEntry{Index: r.Uvarint(), Term: r.Uvarint(), Type: r.Byte(), AppendedAt: r.Varint(), Data: r.readOptionalBytes(), Extensions: r.readOptionalBytes()}
 }
 
 // DecodeRaftAppend decodes the output of Append. The entries share memory with each
@@ -73,13 +73,13 @@ func DecodeRaftAppend(b []byte) (*RaftAppend, error) {
 	if err := unmarshal(b, &w); err != nil {
 		return nil, err
 	}
-	entries, err := unpack(w.Entries, 6, readEntry)
+	entries, err := unpackList(w.Entries, 6, readEntry)
 	if err != nil {
 		return nil, err
 	}
 	for i := range entries {
 		if entries[i].Index != w.PrevIndex+uint64(i)+1 {
-			return nil, malformed("entry %d follows entry %d", entries[i].Index, w.PrevIndex+uint64(i))
+			return nil, malformedError("entry %d follows entry %d", entries[i].Index, w.PrevIndex+uint64(i))
 		}
 	}
 	return &RaftAppend{w.Group, w.Term, w.PrevIndex, w.PrevTerm, w.Commit, w.Stream, w.Sequence, entries}, nil
@@ -156,7 +156,7 @@ func DecodeRaftChunk(b []byte) (*RaftChunk, error) {
 		return nil, err
 	}
 	if w.Size > MaxRaftTransfer || w.Offset > w.Size || len(w.Data) == 0 || uint64(len(w.Data)) > w.Size-w.Offset {
-		return nil, malformed("%d bytes at %d of %d", len(w.Data), w.Offset, w.Size)
+		return nil, malformedError("%d bytes at %d of %d", len(w.Data), w.Offset, w.Size)
 	}
 	return &RaftChunk{w.Transfer, w.Size, w.Offset, w.Data}, nil
 }
@@ -232,7 +232,7 @@ type raftBeatsForm struct {
 
 // Append appends the message's encoding.
 func (m *RaftHeartbeats) Append(dst []byte) []byte {
-	return marshal(dst, &raftBeatsForm{m.Idle, pack(m.Heartbeats, func(dst []byte, b RaftGroupHeartbeat) []byte {
+	return marshal(dst, &raftBeatsForm{m.Idle, packList(m.Heartbeats, func(dst []byte, b RaftGroupHeartbeat) []byte {
 		for _, u := range []uint64{b.Group, b.Term, b.PrevIndex, b.PrevTerm, b.Commit} {
 			dst = binary.AppendUvarint(dst, u)
 		}
@@ -246,11 +246,11 @@ func DecodeRaftHeartbeats(b []byte) (*RaftHeartbeats, error) {
 	if err := unmarshal(b, &w); err != nil {
 		return nil, err
 	}
-	beats, err := unpack(w.Heartbeats, 5, func(r *reader) RaftGroupHeartbeat {
+	beats, err := unpackList(w.Heartbeats, 5, func(r *reader) RaftGroupHeartbeat {
 		return RaftGroupHeartbeat{r.Uvarint(), r.Uvarint(), r.Uvarint(), r.Uvarint(), r.Uvarint()}
 	})
 	if err == nil && len(beats) > MaxRaftGroups {
-		err = malformed("beats of %d groups", len(beats))
+		err = malformedError("beats of %d groups", len(beats))
 	}
 	return &RaftHeartbeats{w.Idle, beats}, err
 }
@@ -259,7 +259,7 @@ type listOfForm struct{ List []byte }
 
 // AppendRaftResponses appends the form of the answers to RaftHeartbeats, in its order.
 func AppendRaftResponses(dst []byte, as []RaftAppended) []byte {
-	return marshal(dst, &listOfForm{pack(as, func(dst []byte, a RaftAppended) []byte {
+	return marshal(dst, &listOfForm{packList(as, func(dst []byte, a RaftAppended) []byte {
 		dst = binary.AppendUvarint(dst, a.Term)
 		dst = binary.AppendUvarint(dst, a.LastIndex)
 		return append(dst, a.flags())
@@ -272,7 +272,7 @@ func DecodeRaftResponses(b []byte) ([]RaftAppended, error) {
 	if err := unmarshal(b, &w); err != nil {
 		return nil, err
 	}
-	return unpack(w.List, 3, func(r *reader) RaftAppended { return raftAppended(r.Uvarint(), r.Uvarint(), r.Byte()) })
+	return unpackList(w.List, 3, func(r *reader) RaftAppended { return raftAppended(r.Uvarint(), r.Uvarint(), r.Byte()) })
 }
 
 // RaftConfirmation is a member's response for one group of a RaftConfirm request.
@@ -286,7 +286,7 @@ type RaftConfirmation struct {
 // AppendRaftConfirmations appends the encoding of the responses to a RaftConfirm, in the order of
 // the request.
 func AppendRaftConfirmations(dst []byte, ss []RaftConfirmation) []byte {
-	return marshal(dst, &listOfForm{pack(ss, func(dst []byte, s RaftConfirmation) []byte {
+	return marshal(dst, &listOfForm{packList(ss, func(dst []byte, s RaftConfirmation) []byte {
 		return binary.AppendUvarint(binary.AppendUvarint(dst, s.Term), s.Committed)
 	})})
 }
@@ -297,16 +297,16 @@ func DecodeRaftConfirmations(b []byte) ([]RaftConfirmation, error) {
 	if err := unmarshal(b, &w); err != nil {
 		return nil, err
 	}
-	ss, err := unpack(w.List, 2, func(r *reader) RaftConfirmation { return RaftConfirmation{r.Uvarint(), r.Uvarint()} })
+	ss, err := unpackList(w.List, 2, func(r *reader) RaftConfirmation { return RaftConfirmation{r.Uvarint(), r.Uvarint()} })
 	if err == nil && len(ss) > MaxRaftGroups {
-		err = malformed("%d groups", len(ss))
+		err = malformedError("%d groups", len(ss))
 	}
 	return ss, err
 }
 
 // AppendRaftNumbers appends the encoding of a list of numbers, such as the groups of a RaftConfirm.
 func AppendRaftNumbers(dst []byte, us []uint64) []byte {
-	return marshal(dst, &listOfForm{pack(us, binary.AppendUvarint)})
+	return marshal(dst, &listOfForm{packList(us, binary.AppendUvarint)})
 }
 
 // DecodeRaftNumbers decodes the output of AppendRaftNumbers.
@@ -315,9 +315,9 @@ func DecodeRaftNumbers(b []byte) ([]uint64, error) {
 	if err := unmarshal(b, &w); err != nil {
 		return nil, err
 	}
-	us, err := unpack(w.List, 1, (*reader).Uvarint)
+	us, err := unpackList(w.List, 1, (*reader).Uvarint)
 	if err == nil && len(us) > MaxRaftGroups {
-		err = malformed("%d groups", len(us))
+		err = malformedError("%d groups", len(us))
 	}
 	return us, err
 }
@@ -356,7 +356,7 @@ func DecodeRaftInstall(b []byte) (*RaftInstall, error) {
 		return nil, err
 	}
 	if w.Size < 0 {
-		return nil, malformed("a snapshot of %d bytes", w.Size)
+		return nil, malformedError("a snapshot of %d bytes", w.Size)
 	}
 	m := RaftInstall(w)
 	return &m, nil
@@ -416,7 +416,7 @@ type RaftOrphan struct{ Group, LastIndex, LastTerm uint64 }
 
 // Append appends the message's encoding.
 func (m *RaftOrphans) Append(dst []byte) []byte {
-	return marshal(dst, &listOfForm{pack(m.Groups, func(dst []byte, o RaftOrphan) []byte {
+	return marshal(dst, &listOfForm{packList(m.Groups, func(dst []byte, o RaftOrphan) []byte {
 		dst = binary.AppendUvarint(dst, o.Group)
 		dst = binary.AppendUvarint(dst, o.LastIndex)
 		return binary.AppendUvarint(dst, o.LastTerm)
@@ -429,9 +429,9 @@ func DecodeRaftOrphans(b []byte) (*RaftOrphans, error) {
 	if err := unmarshal(b, &w); err != nil {
 		return nil, err
 	}
-	groups, err := unpack(w.List, 3, func(r *reader) RaftOrphan { return RaftOrphan{r.Uvarint(), r.Uvarint(), r.Uvarint()} })
+	groups, err := unpackList(w.List, 3, func(r *reader) RaftOrphan { return RaftOrphan{r.Uvarint(), r.Uvarint(), r.Uvarint()} })
 	if err == nil && len(groups) > MaxRaftGroups {
-		err = malformed("%d groups", len(groups))
+		err = malformedError("%d groups", len(groups))
 	}
 	return &RaftOrphans{groups}, err
 }

@@ -32,7 +32,7 @@ func DecodeDescription(b []byte) (*Description, error) {
 	}
 	var f fields
 	d := &Description{
-		Params: f.types(w.Params), Columns: f.columns(w.Columns),
+		Params: f.unpackTypes(w.Params), Columns: f.unpackColumns(w.Columns),
 		Empty: w.Empty, NeedsPrepared: w.NeedsPrepared, Cursor: w.Cursor,
 	}
 	if w.HasColumns && d.Columns == nil {
@@ -42,17 +42,17 @@ func DecodeDescription(b []byte) (*Description, error) {
 }
 
 func packColumns(cs []Column) []byte {
-	return pack(cs, func(dst []byte, c Column) []byte {
+	return packList(cs, func(dst []byte, c Column) []byte {
 		dst = value.AppendType(appendString(dst, c.Name), c.Type)
 		return binary.AppendVarint(binary.AppendUvarint(dst, uint64(c.TableOID)), int64(c.Attr))
 	})
 }
 
-func (f *fields) columns(p []byte) []Column {
-	cs, err := unpack(p, 7, func(r *reader) Column {
-		return Column{Name: r.string(), Type: r.typ(), TableOID: uint32(r.UpTo(1<<32 - 1)), Attr: int16(r.Varint())}
+func (f *fields) unpackColumns(p []byte) []Column {
+	cs, err := unpackList(p, 7, func(r *reader) Column {
+		return Column{Name: r.readString(), Type: r.readType(), TableOID: uint32(r.UpTo(1<<32 - 1)), Attr: int16(r.Varint())}
 	})
-	return field(f, cs, err)
+	return keepFirstError(f, cs, err)
 }
 
 type resultForm struct {
@@ -82,12 +82,12 @@ type resultForm struct {
 func (r *Result) Append(dst []byte, encodeErr func([]byte, error) []byte) []byte {
 	f := resultForm{
 		Tag: r.Tag, Empty: r.Empty, TxnStatus: uint8(r.TxnStatus), ImplicitOpen: r.ImplicitOpen,
-		Notices:  pack(r.Notices, func(dst []byte, n Notice) []byte { return appendBytes(dst, appendNotice(nil, &n)) }),
+		Notices:  packList(r.Notices, func(dst []byte, n Notice) []byte { return appendBytes(dst, appendNotice(nil, &n)) }),
 		Settings: packSettings(r.Settings), Unset: packStrings(r.Unset), Changes: packChanges(r.Changes),
-		Statements: pack(r.Statements, func(dst []byte, s StatementSpan) []byte {
+		Statements: packList(r.Statements, func(dst []byte, s StatementSpan) []byte {
 			return binary.AppendUvarint(binary.AppendUvarint(dst, uint64(s.Start)), uint64(s.End))
 		}),
-		Session:       pack(r.Session, func(dst []byte, a SessionAction) []byte { return appendBytes(dst, appendAction(nil, &a)) }),
+		Session:       packList(r.Session, func(dst []byte, a SessionAction) []byte { return appendBytes(dst, appendAction(nil, &a)) }),
 		NeedsPrepared: r.NeedsPrepared, Catalog: r.Catalog, NeedsSessionObjects: r.NeedsSessionObjects, SequencesChanged: r.SequencesChanged, SequenceValues: packDrawn(r.SequenceValues),
 		Locks: PackLockRequests(r.Locks), Unexpected: r.Unexpected,
 	}
@@ -109,24 +109,24 @@ func DecodeResult(b []byte, decodeErr func([]byte) error) (*Result, error) {
 	var f fields
 	r := &Result{
 		Tag: w.Tag, Empty: w.Empty, TxnStatus: TxnStatus(w.TxnStatus), ImplicitOpen: w.ImplicitOpen,
-		Settings: f.settings(w.Settings), Unset: f.strings(w.Unset), Changes: f.changes(w.Changes), NeedsPrepared: w.NeedsPrepared, Catalog: w.Catalog,
-		NeedsSessionObjects: w.NeedsSessionObjects, SequencesChanged: w.SequencesChanged, SequenceValues: f.drawn(w.SequenceValues), Locks: f.claims(w.Locks), Unexpected: w.Unexpected,
+		Settings: f.unpackSettings(w.Settings), Unset: f.unpackStrings(w.Unset), Changes: f.unpackSettingChanges(w.Changes), NeedsPrepared: w.NeedsPrepared, Catalog: w.Catalog,
+		NeedsSessionObjects: w.NeedsSessionObjects, SequencesChanged: w.SequencesChanged, SequenceValues: f.unpackSequenceValues(w.SequenceValues), Locks: f.unpackLockRequests(w.Locks), Unexpected: w.Unexpected,
 	}
 	notices, err := unpackForms(w.Notices, decodeNotice)
-	r.Notices = field(&f, notices, err)
-	spans, err := unpack(w.Statements, 2, func(r *reader) StatementSpan {
+	r.Notices = keepFirstError(&f, notices, err)
+	spans, err := unpackList(w.Statements, 2, func(r *reader) StatementSpan {
 		return StatementSpan{Start: int(r.UpTo(1 << 31)), End: int(r.UpTo(1 << 31))}
 	})
-	r.Statements = field(&f, spans, err)
+	r.Statements = keepFirstError(&f, spans, err)
 	actions, err := unpackForms(w.Session, decodeAction)
-	r.Session = field(&f, actions, err)
+	r.Session = keepFirstError(&f, actions, err)
 	if len(w.Err) > 0 {
 		r.Err = decodeErr(w.Err)
 	}
 	if len(w.CopyIn) > 0 {
 		in := &reader{bytereader.New(w.CopyIn)}
-		c := &CopyIn{Columns: int(in.UpTo(1 << 16)), Binary: in.bool()}
-		r.CopyIn = field(&f, c, in.end())
+		c := &CopyIn{Columns: int(in.UpTo(1 << 16)), Binary: in.readBool()}
+		r.CopyIn = keepFirstError(&f, c, in.checkEnd())
 	}
 	return r, f.err
 }
@@ -185,18 +185,18 @@ func decodeAction(b []byte) (SessionAction, error) {
 	}
 	var f fields
 	a := SessionAction{
-		Prepare: f.prepared(w.Prepare), Deallocate: w.Deallocate, DeallocateAll: w.DeallocateAll,
+		Prepare: f.unpackPrepared(w.Prepare), Deallocate: w.Deallocate, DeallocateAll: w.DeallocateAll,
 		CloseCursor: w.CloseCursor, CloseAll: w.CloseAll,
 	}
 	if len(w.Declare) > 0 {
 		r := &reader{bytereader.New(w.Declare)}
-		d := &Cursor{Name: r.string(), SQL: r.string(), Hold: r.bool()}
-		a.Declare = field(&f, d, r.end())
+		d := &Cursor{Name: r.readString(), SQL: r.readString(), Hold: r.readBool()}
+		a.Declare = keepFirstError(&f, d, r.checkEnd())
 	}
 	if len(w.Fetch) > 0 {
 		r := &reader{bytereader.New(w.Fetch)}
-		c := &Fetch{Name: r.string(), Count: r.Varint(), Move: r.bool()}
-		a.Fetch = field(&f, c, r.end())
+		c := &Fetch{Name: r.readString(), Count: r.Varint(), Move: r.readBool()}
+		a.Fetch = keepFirstError(&f, c, r.checkEnd())
 	}
 	return a, f.err
 }
@@ -245,7 +245,7 @@ func DecodePart(b []byte) (*Part, error) {
 	switch p.Kind {
 	case PartColumns:
 		var f fields
-		p.Columns = f.columns(r.Rest())
+		p.Columns = f.unpackColumns(r.Rest())
 		if p.Columns == nil {
 			p.Columns = []Column{}
 		}
@@ -255,13 +255,13 @@ func DecodePart(b []byte) (*Part, error) {
 		p.Batch = batch
 		return p, err
 	case PartCopyOut:
-		p.Copy = CopyIn{Columns: int(r.UpTo(1 << 16)), Binary: r.bool()}
-		return p, r.end()
+		p.Copy = CopyIn{Columns: int(r.UpTo(1 << 16)), Binary: r.readBool()}
+		return p, r.checkEnd()
 	case PartCopyOutData:
 		p.Data = r.Rest()
 		return p, nil
 	}
-	return nil, malformed("part of unknown kind %d", p.Kind)
+	return nil, malformedError("part of unknown kind %d", p.Kind)
 }
 
 // DecodeBatch decodes a batch that must occupy all of b.
@@ -271,7 +271,7 @@ func DecodeBatch(b []byte) (*value.Batch, error) {
 		return nil, err
 	}
 	if len(rest) > 0 {
-		return nil, malformed("%d bytes after a batch", len(rest))
+		return nil, malformedError("%d bytes after a batch", len(rest))
 	}
 	return batch, nil
 }

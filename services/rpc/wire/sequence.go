@@ -8,28 +8,28 @@ import (
 
 // sequenceOps holds the codecs of the operations on sequences.
 var sequenceOps = map[plan.Kind]opForm{
-	plan.KindDrawValues: in(func(op *plan.DrawValues) sequenceForm {
+	plan.KindDrawValues: newOpForm(func(op *plan.DrawValues) sequenceForm {
 		f := packSequence(op.Table, op.Gateway)
 		f.Number = op.Count
 		return f
 	}, func(w *sequenceForm) (*plan.DrawValues, error) {
 		if w.Number < 0 {
-			return nil, malformed("%d values", w.Number)
+			return nil, malformedError("%d values", w.Number)
 		}
 		return &plan.DrawValues{Table: w.table(), Gateway: w.Gateway, Count: w.Number}, nil
 	}),
-	plan.KindReadSequence: in(func(op *plan.ReadSequence) sequenceForm { return packSequence(op.Table, op.Gateway) },
+	plan.KindReadSequence: newOpForm(func(op *plan.ReadSequence) sequenceForm { return packSequence(op.Table, op.Gateway) },
 		func(w *sequenceForm) (*plan.ReadSequence, error) {
 			return &plan.ReadSequence{Table: w.table(), Gateway: w.Gateway}, nil
 		}),
-	plan.KindSetSequence: in(func(op *plan.SetSequence) sequenceForm {
+	plan.KindSetSequence: newOpForm(func(op *plan.SetSequence) sequenceForm {
 		f := packSequence(op.Table, op.Gateway)
 		f.Number, f.Called, f.Keep = op.Last, op.Called, op.Keep
 		return f
 	}, func(w *sequenceForm) (*plan.SetSequence, error) {
 		return &plan.SetSequence{Table: w.table(), Gateway: w.Gateway, Last: w.Number, Called: w.Called, Keep: w.Keep}, nil
 	}),
-	plan.KindReturnValues: in(func(op *plan.ReturnValues) sequenceForm {
+	plan.KindReturnValues: newOpForm(func(op *plan.ReturnValues) sequenceForm {
 		f := packSequence(op.Table, "")
 		f.Number, f.Called, f.Stamp = op.Unused.Last, op.Unused.Called, op.Unused.Stamp
 		return f

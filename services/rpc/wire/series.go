@@ -8,28 +8,28 @@ import (
 
 // seriesOps are the forms of the operations on time series.
 var seriesOps = map[plan.Kind]opForm{
-	plan.KindIngest: in(func(op *plan.Ingest) ingestForm {
+	plan.KindIngest: newOpForm(func(op *plan.Ingest) ingestForm {
 		return ingestForm{Table: uint32(op.Table.ID), Version: op.Table.Version, Rows: op.Rows.Append(nil), Partial: op.Partial}
 	}, func(w *ingestForm) (*plan.Ingest, error) {
 		rows, err := series.DecodeBatch(w.Rows)
 		return &plan.Ingest{Table: plan.Table{ID: catalog.ID(w.Table), Version: w.Version}, Rows: rows, Partial: w.Partial}, err
 	}),
-	plan.KindSeriesScan: in(func(op *plan.SeriesScan) selectionForm {
+	plan.KindSeriesScan: newOpForm(func(op *plan.SeriesScan) selectionForm {
 		f := packSelection(&op.Source, &op.SeriesSelection)
 		f.CountBlocks = op.CountBlocks
 		return f
 	}, func(w *selectionForm) (*plan.SeriesScan, error) {
 		var f fields
-		op := &plan.SeriesScan{Source: f.source(w.Source), SeriesSelection: w.unpack(&f), CountBlocks: w.CountBlocks}
+		op := &plan.SeriesScan{Source: f.unpackSource(w.Source), SeriesSelection: w.unpack(&f), CountBlocks: w.CountBlocks}
 		return op, f.err
 	}),
-	plan.KindSeriesDelete: in(func(op *plan.SeriesDelete) selectionForm {
+	plan.KindSeriesDelete: newOpForm(func(op *plan.SeriesDelete) selectionForm {
 		f := packSelection(&op.Source, &op.SeriesSelection)
 		f.Expire = op.Expire
 		return f
 	}, func(w *selectionForm) (*plan.SeriesDelete, error) {
 		var f fields
-		op := &plan.SeriesDelete{Source: f.source(w.Source), SeriesSelection: w.unpack(&f), Expire: w.Expire}
+		op := &plan.SeriesDelete{Source: f.unpackSource(w.Source), SeriesSelection: w.unpack(&f), Expire: w.Expire}
 		return op, f.err
 	}),
 }
@@ -57,5 +57,5 @@ func packSelection(source *plan.Source, s *plan.SeriesSelection) selectionForm {
 }
 
 func (w *selectionForm) unpack(f *fields) plan.SeriesSelection {
-	return plan.SeriesSelection{Policy: f.expr(w.Policy), Tags: f.expr(w.Tags), From: w.From, To: w.To}
+	return plan.SeriesSelection{Policy: f.unpackExpr(w.Policy), Tags: f.unpackExpr(w.Tags), From: w.From, To: w.To}
 }

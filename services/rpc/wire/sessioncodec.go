@@ -32,48 +32,48 @@ func packSession(s *Session) []byte {
 	})
 }
 
-func (f *fields) session(p []byte) *Session {
+func (f *fields) unpackSession(p []byte) *Session {
 	if len(p) == 0 {
 		return nil
 	}
 	var w sessionForm
 	if err := unmarshal(p, &w); err != nil {
-		return field[*Session](f, nil, err)
+		return keepFirstError[*Session](f, nil, err)
 	}
 	if w.Block > uint8(ImplicitBlock) {
-		return field[*Session](f, nil, malformed("transaction block %d", w.Block))
+		return keepFirstError[*Session](f, nil, malformedError("transaction block %d", w.Block))
 	}
 	return &Session{
-		ID: f.id(w.ID), User: w.User, Database: w.Database, PID: w.PID, RemoteAddr: w.RemoteAddr,
-		Settings: f.settings(w.Settings), Failed: w.Failed, Block: TxnBlock(w.Block), Changes: f.changes(w.Changes),
-		Generation: w.Generation, SequenceValues: f.drawn(w.SequenceValues), UserID: w.UserID,
+		ID: f.unpackID(w.ID), User: w.User, Database: w.Database, PID: w.PID, RemoteAddr: w.RemoteAddr,
+		Settings: f.unpackSettings(w.Settings), Failed: w.Failed, Block: TxnBlock(w.Block), Changes: f.unpackSettingChanges(w.Changes),
+		Generation: w.Generation, SequenceValues: f.unpackSequenceValues(w.SequenceValues), UserID: w.UserID,
 	}
 }
 
 func packDrawn(all []SequenceValue) []byte {
-	return pack(all, func(dst []byte, d SequenceValue) []byte {
+	return packList(all, func(dst []byte, d SequenceValue) []byte {
 		return binary.AppendVarint(binary.AppendUvarint(dst, uint64(d.Sequence)), d.Value)
 	})
 }
 
-func (f *fields) drawn(p []byte) []SequenceValue {
-	all, err := unpack(p, 2, func(r *reader) SequenceValue {
+func (f *fields) unpackSequenceValues(p []byte) []SequenceValue {
+	all, err := unpackList(p, 2, func(r *reader) SequenceValue {
 		return SequenceValue{Sequence: uint32(r.UpTo(1<<32 - 1)), Value: r.Varint()}
 	})
-	return field(f, all, err)
+	return keepFirstError(f, all, err)
 }
 
 // packSettings writes the names in order, so that equal maps yield equal bytes.
 func packSettings(m map[string]string) []byte {
-	return pack(slices.Sorted(maps.Keys(m)), func(dst []byte, k string) []byte {
+	return packList(slices.Sorted(maps.Keys(m)), func(dst []byte, k string) []byte {
 		return appendString(appendString(dst, k), m[k])
 	})
 }
 
-func (f *fields) settings(p []byte) map[string]string {
+func (f *fields) unpackSettings(p []byte) map[string]string {
 	type setting struct{ name, value string }
-	all, err := unpack(p, 2, func(r *reader) setting { return setting{r.string(), r.string()} })
-	field(f, all, err)
+	all, err := unpackList(p, 2, func(r *reader) setting { return setting{r.readString(), r.readString()} })
+	keepFirstError(f, all, err)
 	if len(all) == 0 || err != nil {
 		return nil
 	}
@@ -91,23 +91,23 @@ func packChanges(all []SettingChange) []byte {
 		}
 		return appendString(appendBool(dst, true), *s)
 	}
-	return pack(all, func(dst []byte, c SettingChange) []byte {
+	return packList(all, func(dst []byte, c SettingChange) []byte {
 		return optional(optional(appendString(dst, c.Name), c.Before), c.After)
 	})
 }
 
-func (f *fields) changes(p []byte) []SettingChange {
+func (f *fields) unpackSettingChanges(p []byte) []SettingChange {
 	optional := func(r *reader) *string {
-		if !r.bool() {
+		if !r.readBool() {
 			return nil
 		}
-		s := r.string()
+		s := r.readString()
 		return &s
 	}
-	all, err := unpack(p, 3, func(r *reader) SettingChange {
-		return SettingChange{Name: r.string(), Before: optional(r), After: optional(r)}
+	all, err := unpackList(p, 3, func(r *reader) SettingChange {
+		return SettingChange{Name: r.readString(), Before: optional(r), After: optional(r)}
 	})
-	return field(f, all, err)
+	return keepFirstError(f, all, err)
 }
 
 type preparedForm struct {
@@ -124,15 +124,15 @@ func packPrepared(p *PreparedStatement) []byte {
 	return marshal(nil, &preparedForm{Name: p.Name, SQL: p.SQL, ParamTypes: packUint32s(p.ParamTypes), FromSQL: p.FromSQL})
 }
 
-func (f *fields) prepared(p []byte) *PreparedStatement {
+func (f *fields) unpackPrepared(p []byte) *PreparedStatement {
 	if len(p) == 0 {
 		return nil
 	}
 	var w preparedForm
 	if err := unmarshal(p, &w); err != nil {
-		return field[*PreparedStatement](f, nil, err)
+		return keepFirstError[*PreparedStatement](f, nil, err)
 	}
-	return &PreparedStatement{Name: w.Name, SQL: w.SQL, ParamTypes: f.uint32s(w.ParamTypes), FromSQL: w.FromSQL}
+	return &PreparedStatement{Name: w.Name, SQL: w.SQL, ParamTypes: f.unpackUint32s(w.ParamTypes), FromSQL: w.FromSQL}
 }
 
 type keptForm struct{ Statements, Cursors []byte }
@@ -142,33 +142,33 @@ func packKept(k *SessionObjects) []byte {
 		return nil
 	}
 	return marshal(nil, &keptForm{
-		Statements: pack(k.Statements, func(dst []byte, s StatementInfo) []byte {
+		Statements: packList(k.Statements, func(dst []byte, s StatementInfo) []byte {
 			dst = appendBytes(appendString(appendString(dst, s.Name), s.Text), packUint32s(s.Params))
 			return binary.AppendUvarint(binary.AppendVarint(appendBool(dst, s.FromSQL), s.Since), s.Runs)
 		}),
-		Cursors: pack(k.Cursors, func(dst []byte, c CursorInfo) []byte {
+		Cursors: packList(k.Cursors, func(dst []byte, c CursorInfo) []byte {
 			dst = appendString(appendString(dst, c.Name), c.Text)
 			return binary.AppendVarint(appendBool(appendBool(dst, c.Hold), c.Binary), c.Since)
 		}),
 	})
 }
 
-func (f *fields) kept(p []byte) *SessionObjects {
+func (f *fields) unpackSessionObjects(p []byte) *SessionObjects {
 	if len(p) == 0 {
 		return nil
 	}
 	var w keptForm
 	if err := unmarshal(p, &w); err != nil {
-		return field[*SessionObjects](f, nil, err)
+		return keepFirstError[*SessionObjects](f, nil, err)
 	}
-	statements, err := unpack(w.Statements, 6, func(r *reader) StatementInfo {
+	statements, err := unpackList(w.Statements, 6, func(r *reader) StatementInfo {
 		return StatementInfo{
-			Name: r.string(), Text: r.string(), Params: f.uint32s(r.Bytes()), FromSQL: r.bool(), Since: r.Varint(), Runs: r.Uvarint(),
+			Name: r.readString(), Text: r.readString(), Params: f.unpackUint32s(r.Bytes()), FromSQL: r.readBool(), Since: r.Varint(), Runs: r.Uvarint(),
 		}
 	})
-	field(f, statements, err)
-	cursors, err := unpack(w.Cursors, 5, func(r *reader) CursorInfo {
-		return CursorInfo{Name: r.string(), Text: r.string(), Hold: r.bool(), Binary: r.bool(), Since: r.Varint()}
+	keepFirstError(f, statements, err)
+	cursors, err := unpackList(w.Cursors, 5, func(r *reader) CursorInfo {
+		return CursorInfo{Name: r.readString(), Text: r.readString(), Hold: r.readBool(), Binary: r.readBool(), Since: r.Varint()}
 	})
-	return &SessionObjects{Statements: statements, Cursors: field(f, cursors, err)}
+	return &SessionObjects{Statements: statements, Cursors: keepFirstError(f, cursors, err)}
 }

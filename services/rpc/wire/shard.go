@@ -60,7 +60,7 @@ func DecodeShardRequest(b []byte) (*ShardRequest, error) {
 	}
 	if max(w.Shard, w.Lower, w.Upper) > 1<<32-1 || w.At >= catalog.VShards ||
 		w.Action == 0 || w.Action >= uint64(shardActions) || len(w.Node) > 255 {
-		return nil, malformed("request %d to shard %d", w.Action, w.Shard)
+		return nil, malformedError("request %d to shard %d", w.Action, w.Shard)
 	}
 	return &ShardRequest{
 		Shard: uint32(w.Shard), Action: ShardAction(w.Action), Node: w.Node,
@@ -104,7 +104,7 @@ type shardStatusForm struct {
 func (s *ShardStatus) Append(dst []byte) []byte {
 	return marshal(dst, &shardStatusForm{
 		uint64(s.Shard), s.Node, s.Leading, s.Leader, s.Term, s.Applied, s.Commit, s.Epoch,
-		pack(s.Replicas, func(dst []byte, r ShardReplica) []byte {
+		packList(s.Replicas, func(dst []byte, r ShardReplica) []byte {
 			dst = appendString(dst, r.Node)
 			dst = append(dst, boolByte(r.Voter), boolByte(r.Reached))
 			return binary.AppendUvarint(dst, r.Applied)
@@ -126,14 +126,14 @@ func DecodeShardStatus(b []byte) (*ShardStatus, error) {
 	if err := unmarshal(b, &w); err != nil {
 		return nil, err
 	}
-	replicas, err := unpack(w.Replicas, 4, func(r *reader) ShardReplica {
-		return ShardReplica{Node: r.string(), Voter: r.bool(), Reached: r.bool(), Applied: r.Uvarint()}
+	replicas, err := unpackList(w.Replicas, 4, func(r *reader) ShardReplica {
+		return ShardReplica{Node: r.readString(), Voter: r.readBool(), Reached: r.readBool(), Applied: r.Uvarint()}
 	})
 	if err != nil {
 		return nil, err
 	}
 	if w.Shard > 1<<32-1 || len(replicas) > MaxShardReplicas {
-		return nil, malformed("status of shard %d with %d replicas", w.Shard, len(replicas))
+		return nil, malformedError("status of shard %d with %d replicas", w.Shard, len(replicas))
 	}
 	return &ShardStatus{
 		Shard: uint32(w.Shard), Node: w.Node, Leading: w.Leading, Leader: w.Leader,
@@ -172,14 +172,14 @@ type lockWaitsForm struct {
 
 // Append appends the message's encoding.
 func (m *LockWaits) Append(dst []byte) []byte {
-	return marshal(dst, &lockWaitsForm{m.Node, pack(m.Waits, func(dst []byte, w LockWait) []byte {
+	return marshal(dst, &lockWaitsForm{m.Node, packList(m.Waits, func(dst []byte, w LockWait) []byte {
 		dst = binary.AppendUvarint(dst, w.Number)
 		dst = append(dst, w.Txn[:]...)
 		dst = binary.AppendVarint(dst, w.StartTime)
 		return appendList(dst, w.On, func(dst []byte, t LockTarget) []byte {
 			return append(append(dst, t.Txn[:]...), boolByte(t.Holds))
 		})
-	}), pack(m.Waits, func(dst []byte, w LockWait) []byte { return binary.AppendUvarint(dst, w.Session) })})
+	}), packList(m.Waits, func(dst []byte, w LockWait) []byte { return binary.AppendUvarint(dst, w.Session) })})
 }
 
 // DecodeLockWaits decodes the output of Append.
@@ -188,18 +188,18 @@ func DecodeLockWaits(b []byte) (*LockWaits, error) {
 	if err := unmarshal(b, &w); err != nil {
 		return nil, err
 	}
-	waits, err := unpack(w.Waits, 19, func(r *reader) LockWait {
-		return LockWait{Number: r.Uvarint(), Txn: r.txnID(), StartTime: r.Varint(), On: list(r, 17, func(r *reader) LockTarget {
-			return LockTarget{Txn: r.txnID(), Holds: r.bool()}
+	waits, err := unpackList(w.Waits, 19, func(r *reader) LockWait {
+		return LockWait{Number: r.Uvarint(), Txn: r.txnID(), StartTime: r.Varint(), On: readList(r, 17, func(r *reader) LockTarget {
+			return LockTarget{Txn: r.txnID(), Holds: r.readBool()}
 		})}
 	})
 	if err != nil {
 		return nil, err
 	}
 	if len(waits) > MaxWaits {
-		return nil, malformed("%d waits", len(waits))
+		return nil, malformedError("%d waits", len(waits))
 	}
-	sessions, err := unpack(w.Sessions, 1, (*reader).Uvarint)
+	sessions, err := unpackList(w.Sessions, 1, (*reader).Uvarint)
 	if err != nil {
 		return nil, err
 	}
@@ -208,7 +208,7 @@ func DecodeLockWaits(b []byte) (*LockWaits, error) {
 			waits[i].Session = sessions[i]
 		}
 		if len(waits[i].On) > MaxWaitTargets {
-			return nil, malformed("a wait for %d transactions", len(waits[i].On))
+			return nil, malformedError("a wait for %d transactions", len(waits[i].On))
 		}
 	}
 	return &LockWaits{Node: w.Node, Waits: waits}, nil
@@ -221,7 +221,7 @@ type lockVictimsForm struct{ Numbers []byte }
 
 // Append appends the message's encoding.
 func (m LockVictims) Append(dst []byte) []byte {
-	return marshal(dst, &lockVictimsForm{pack(m, binary.AppendUvarint)})
+	return marshal(dst, &lockVictimsForm{packList(m, binary.AppendUvarint)})
 }
 
 // DecodeLockVictims decodes the output of Append.
@@ -230,7 +230,7 @@ func DecodeLockVictims(b []byte) (LockVictims, error) {
 	if err := unmarshal(b, &w); err != nil {
 		return nil, err
 	}
-	return unpack(w.Numbers, 1, (*reader).Uvarint)
+	return unpackList(w.Numbers, 1, (*reader).Uvarint)
 }
 
 // Leaderships says which shards a storage process leads.
@@ -252,7 +252,7 @@ type leadsForm struct {
 
 // Append appends the message's encoding.
 func (m *Leaderships) Append(dst []byte) []byte {
-	return marshal(dst, &leadsForm{m.Node, pack(m.Shards, func(dst []byte, l Leadership) []byte {
+	return marshal(dst, &leadsForm{m.Node, packList(m.Shards, func(dst []byte, l Leadership) []byte {
 		return binary.AppendUvarint(binary.AppendUvarint(dst, uint64(l.Shard)), l.Term)
 	})})
 }
@@ -263,7 +263,7 @@ func DecodeLeaderships(b []byte) (*Leaderships, error) {
 	if err := unmarshal(b, &w); err != nil {
 		return nil, err
 	}
-	shards, err := unpack(w.Shards, 2, func(r *reader) Leadership { return Leadership{uint32(r.Uvarint()), r.Uvarint()} })
+	shards, err := unpackList(w.Shards, 2, func(r *reader) Leadership { return Leadership{uint32(r.Uvarint()), r.Uvarint()} })
 	if err != nil {
 		return nil, err
 	}

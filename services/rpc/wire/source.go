@@ -50,8 +50,8 @@ func decodeSource(b []byte) (s plan.Source, err error) {
 	var f fields
 	s = plan.Source{
 		Table:   plan.Table{ID: catalog.ID(w.Table), Version: w.Version},
-		Columns: f.uint32s(w.Columns), Types: f.types(w.Types),
-		Filter: f.expr(w.Filter), Project: f.exprs(w.Project), OrderBy: f.sortKeys(w.OrderBy),
+		Columns: f.unpackUint32s(w.Columns), Types: f.unpackTypes(w.Types),
+		Filter: f.unpackExpr(w.Filter), Project: f.unpackExprs(w.Project), OrderBy: f.sortKeys(w.OrderBy),
 		Limit: w.Limit, Sorted: int(w.Sorted), Lock: plan.LockMode(w.Lock), LockWait: plan.LockWait(w.LockWait),
 	}
 	if w.Projected && s.Project == nil {
@@ -59,24 +59,24 @@ func decodeSource(b []byte) (s plan.Source, err error) {
 	}
 	if len(w.Aggregate) > 0 {
 		a, err := decodeAggregate(w.Aggregate)
-		s.Aggregate = field(&f, a, err)
+		s.Aggregate = keepFirstError(&f, a, err)
 	}
 	switch {
 	case f.err != nil:
 		return s, f.err
 	case len(s.Columns) != len(s.Types):
-		return s, malformed("%d columns, %d types", len(s.Columns), len(s.Types))
+		return s, malformedError("%d columns, %d types", len(s.Columns), len(s.Types))
 	case s.Limit < 0:
-		return s, malformed("limit %d", s.Limit)
+		return s, malformedError("limit %d", s.Limit)
 	case s.Lock > plan.ForUpdate, s.LockWait > plan.SkipLocked:
-		return s, malformed("unknown lock mode")
+		return s, malformedError("unknown lock mode")
 	}
 	return s, nil
 }
 
-func (f *fields) source(b []byte) plan.Source {
+func (f *fields) unpackSource(b []byte) plan.Source {
 	s, err := decodeSource(b)
-	return field(f, s, err)
+	return keepFirstError(f, s, err)
 }
 
 type aggregateForm struct {
@@ -87,7 +87,7 @@ type aggregateForm struct {
 func appendAggregate(dst []byte, a *plan.Aggregate) []byte {
 	return marshal(dst, &aggregateForm{
 		GroupBy: packExprs(a.GroupBy),
-		Calls: pack(a.Calls, func(dst []byte, c expr.AggCall) []byte {
+		Calls: packList(a.Calls, func(dst []byte, c expr.AggCall) []byte {
 			return appendBytes(dst, appendAggCall(nil, &c))
 		}),
 	})
@@ -99,9 +99,9 @@ func decodeAggregate(b []byte) (*plan.Aggregate, error) {
 		return nil, err
 	}
 	var f fields
-	a := &plan.Aggregate{GroupBy: f.exprs(w.GroupBy)}
+	a := &plan.Aggregate{GroupBy: f.unpackExprs(w.GroupBy)}
 	calls, err := unpackForms(w.Calls, decodeAggCall)
-	a.Calls = field(&f, calls, err)
+	a.Calls = keepFirstError(&f, calls, err)
 	return a, f.err
 }
 
@@ -128,64 +128,66 @@ func decodeAggCall(b []byte) (c expr.AggCall, err error) {
 	}
 	var f fields
 	c = expr.AggCall{
-		Func: expr.FuncID(w.Func), Args: f.exprs(w.Args), Distinct: w.Distinct,
-		Filter: f.expr(w.Filter), OrderBy: f.sortKeys(w.OrderBy), Typ: f.typ(w.Typ),
+		Func: expr.FuncID(w.Func), Args: f.unpackExprs(w.Args), Distinct: w.Distinct,
+		Filter: f.unpackExpr(w.Filter), OrderBy: f.sortKeys(w.OrderBy), Typ: f.unpackType(w.Typ),
 	}
 	return c, f.err
 }
 
-func (f *fields) typ(p []byte) value.Type {
+func (f *fields) unpackType(p []byte) value.Type {
 	r := &reader{bytereader.New(p)}
-	t := r.typ()
-	return field(f, t, r.end())
+	t := r.readType()
+	return keepFirstError(f, t, r.checkEnd())
 }
 
 func packSortKeys(ks []expr.SortKey) []byte {
-	return pack(ks, func(dst []byte, k expr.SortKey) []byte {
+	return packList(ks, func(dst []byte, k expr.SortKey) []byte {
 		return appendExpr(appendBool(appendBool(dst, k.Desc), k.NullsFirst), k.X)
 	})
 }
 
 func (f *fields) sortKeys(p []byte) []expr.SortKey {
-	ks, err := unpack(p, 3, func(r *reader) expr.SortKey {
-		return expr.SortKey{Desc: r.bool(), NullsFirst: r.bool(), X: r.expr()}
+	ks, err := unpackList(p, 3, func(r *reader) expr.SortKey {
+		return expr.SortKey{Desc: r.readBool(), NullsFirst: r.readBool(), X: r.readExpr()}
 	})
 	for _, k := range ks {
 		if k.X == nil && err == nil {
-			err = malformed("a sort key without an expression")
+			err = malformedError("a sort key without an expression")
 		}
 	}
-	return field(f, ks, err)
+	return keepFirstError(f, ks, err)
 }
 
 func appendSpan(dst []byte, s plan.Span) []byte {
 	return appendOptional(appendOptional(dst, s.Lower), s.Upper)
 }
 
-func (r *reader) span() plan.Span { return plan.Span{Lower: r.optional(), Upper: r.optional()} }
-
-func (f *fields) span(p []byte) plan.Span {
-	r := &reader{bytereader.New(p)}
-	s := r.span()
-	return field(f, s, r.end())
+func (r *reader) readSpan() plan.Span {
+	return plan.Span{Lower: r.readOptionalBytes(), Upper: r.readOptionalBytes()}
 }
 
-func (f *fields) spans(p []byte) []plan.Span {
-	ss, err := unpack(p, 2, (*reader).span)
-	return field(f, ss, err)
+func (f *fields) unpackSpan(p []byte) plan.Span {
+	r := &reader{bytereader.New(p)}
+	s := r.readSpan()
+	return keepFirstError(f, s, r.checkEnd())
+}
+
+func (f *fields) unpackSpans(p []byte) []plan.Span {
+	ss, err := unpackList(p, 2, (*reader).readSpan)
+	return keepFirstError(f, ss, err)
 }
 
 func appendKey(dst []byte, k plan.Key) []byte {
 	return appendBytes(binary.AppendUvarint(dst, uint64(k.VShard)), k.Key)
 }
 
-func (r *reader) key() plan.Key { return plan.Key{VShard: r.vshard(), Key: r.Bytes()} }
+func (r *reader) readKey() plan.Key { return plan.Key{VShard: r.readVShard(), Key: r.Bytes()} }
 
-func (r *reader) vshard() uint16 { return uint16(r.UpTo(catalog.VShards - 1)) }
+func (r *reader) readVShard() uint16 { return uint16(r.UpTo(catalog.VShards - 1)) }
 
-func packKeys(ks []plan.Key) []byte { return pack(ks, appendKey) }
+func packKeys(ks []plan.Key) []byte { return packList(ks, appendKey) }
 
-func (f *fields) keys(p []byte) []plan.Key {
-	ks, err := unpack(p, 2, (*reader).key)
-	return field(f, ks, err)
+func (f *fields) unpackKeys(p []byte) []plan.Key {
+	ks, err := unpackList(p, 2, (*reader).readKey)
+	return keepFirstError(f, ks, err)
 }

@@ -18,7 +18,7 @@ func packStatistics(op *plan.Statistics) statisticsForm {
 
 func (w *statisticsForm) unpack() (*plan.Statistics, error) {
 	if plan.Effort(w.Effort) > plan.Analyze {
-		return nil, malformed("statistics with effort %d", w.Effort)
+		return nil, malformedError("statistics with effort %d", w.Effort)
 	}
 	table := plan.Table{ID: catalog.ID(w.Table), Version: w.Version}
 	return &plan.Statistics{Table: table, Effort: plan.Effort(w.Effort), Have: w.Have}, nil

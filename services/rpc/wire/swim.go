@@ -107,7 +107,7 @@ const (
 
 // Append appends the message's encoding.
 func (m *SwimMessage) Append(dst []byte) []byte {
-	return marshal(dst, &swimForm{uint8(m.Kind), m.Sequence, m.Target, pack(m.Updates, appendSwimUpdate)})
+	return marshal(dst, &swimForm{uint8(m.Kind), m.Sequence, m.Target, packList(m.Updates, appendSwimUpdate)})
 }
 
 func appendSwimUpdate(dst []byte, u SwimUpdate) []byte {
@@ -153,14 +153,14 @@ func DecodeSwimMessage(b []byte) (*SwimMessage, error) {
 	m := &SwimMessage{Kind: SwimKind(w.Kind), Sequence: w.Sequence, Target: w.Target}
 	switch {
 	case m.Kind < SwimPing || m.Kind > SwimSynced:
-		return nil, malformed("SWIM message of %v", m.Kind)
+		return nil, malformedError("SWIM message of %v", m.Kind)
 	case (m.Kind == SwimPingReq) != (m.Target != ""), len(m.Target) > MaxSwimName:
-		return nil, malformed("%v of %.*q", m.Kind, MaxSwimName, m.Target)
+		return nil, malformedError("%v of %.*q", m.Kind, MaxSwimName, m.Target)
 	}
 	var err error
-	m.Updates, err = unpack(w.Updates, 7, readSwimUpdate)
+	m.Updates, err = unpackList(w.Updates, 7, readSwimUpdate)
 	if err == nil && len(m.Updates) > MaxSwimUpdates {
-		err = malformed("updates for %d members", len(m.Updates))
+		err = malformedError("updates for %d members", len(m.Updates))
 	}
 	if err != nil {
 		return nil, err
