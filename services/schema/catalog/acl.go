@@ -131,9 +131,9 @@ type ACL struct {
 }
 
 // ACLs is the record kind of ACL.
-var ACLs = define(Kind[ACL]{
+var ACLs = defineKind(Kind[ACL]{
 	name: "acl", key: func(a *ACL) string { return a.Object.Key() },
-	references: (*ACL).references, grantsAccess: true, grants: func(a *ACL) *[]Grant { return &a.Grants },
+	references: (*ACL).walkReferences, grantsAccess: true, grants: func(a *ACL) *[]Grant { return &a.Grants },
 })
 
 // resetStatementsID is the ID of the function pg_stat_statements_reset.
@@ -184,7 +184,7 @@ type DefaultACL struct {
 func (d *DefaultACL) Key() string { return d.Role.Key() + " " + d.Schema.Key() + " " + string(d.Kind) }
 
 // DefaultACLs is the record kind of DefaultACL.
-var DefaultACLs = define(Kind[DefaultACL]{
+var DefaultACLs = defineKind(Kind[DefaultACL]{
 	name: "default acl", key: (*DefaultACL).Key,
-	references: (*DefaultACL).references, grantsAccess: true, grants: func(d *DefaultACL) *[]Grant { return &d.Grants },
+	references: (*DefaultACL).walkReferences, grantsAccess: true, grants: func(d *DefaultACL) *[]Grant { return &d.Grants },
 })

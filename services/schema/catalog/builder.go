@@ -33,18 +33,18 @@ func Build(collections ...*Collection) *Snapshot {
 // Put applies a record and the changes that follow from it. The Builder keeps the record's value,
 // which must not be modified afterwards.
 func (b *Builder) Put(r Record) *Builder {
-	old := b.set(r)
+	old := b.setRecord(r)
 	if k := kinds[r.Kind]; k != nil {
-		k.followed(b, old, r.Value)
+		k.runFollowHook(b, old, r.Value)
 	}
 	return b
 }
 
-// set changes one record, and returns its previous value.
-func (b *Builder) set(r Record) (old any) {
+// setRecord changes one record, and returns its previous value.
+func (b *Builder) setRecord(r Record) (old any) {
 	t := b.tables[r.Kind]
 	if t == nil {
-		t = edit(b.s.tables[r.Kind])
+		t = editTable(b.s.tables[r.Kind])
 		b.tables[r.Kind] = t
 	}
 	old = t.get(r.Key)
@@ -54,7 +54,7 @@ func (b *Builder) set(r Record) (old any) {
 		t.set(r.Key, r.Value)
 	}
 	if k := kinds[r.Kind]; k != nil {
-		k.entered(b, old, r.Value)
+		k.runEnterHook(b, old, r.Value)
 	}
 	return old
 }

@@ -11,14 +11,14 @@ import (
 // Changed reports whether the records of a kind may differ between two snapshots. It is fast if one
 // snapshot was derived from the other.
 func Changed(from, to *Snapshot, kind string) (changed bool) {
-	differences(from.tables[kind], to.tables[kind], func(_ string, old, new any) { changed = changed || !same(old, new) })
+	forEachDifference(from.tables[kind], to.tables[kind], func(_ string, old, new any) { changed = changed || !isSameValue(old, new) })
 	return changed
 }
 
 // ChangesOf is Changes for the records of one kind, in no particular order.
 func ChangesOf(from, to *Snapshot, kind string) (changes []Record) {
-	differences(from.tables[kind], to.tables[kind], func(key string, old, new any) {
-		if !same(old, new) {
+	forEachDifference(from.tables[kind], to.tables[kind], func(key string, old, new any) {
+		if !isSameValue(old, new) {
 			changes = append(changes, Record{Kind: kind, Key: key, Value: new})
 		}
 	})

@@ -62,26 +62,28 @@ type walker struct {
 	part, partName string
 }
 
-// within returns a walker for the references of a named part of the record.
-func (w walker) within(part, name string) walker {
+// forPart returns a walker for the references of a named part of the record.
+func (w walker) forPart(part, name string) walker {
 	w.part, w.partName = part, name
 	return w
 }
 
-// refer reports a reference, unless its ID is zero, which means no target or every role.
-func (w walker) refer(on Target, id *ID, mode DependencyMode, as string) {
+// reportReference reports a reference, unless its ID is zero, which means no target or every role.
+func (w walker) reportReference(on Target, id *ID, mode DependencyMode, as string) {
 	if on.ID != 0 || on.Name != "" {
 		w.visit(Dependency{On: on, Mode: mode, As: as, Part: w.part, PartName: w.partName}, id)
 	}
 }
 
-func (w walker) role(id *ID, mode DependencyMode) { w.refer(roleTarget(*id), id, mode, "") }
-
-func (w walker) entity(id *ID, mode DependencyMode, as string) {
-	w.refer(entityTarget(*id), id, mode, as)
+func (w walker) reportRole(id *ID, mode DependencyMode) {
+	w.reportReference(roleTarget(*id), id, mode, "")
 }
 
-func (w walker) expr(e *Expr) {
+func (w walker) reportEntity(id *ID, mode DependencyMode, as string) {
+	w.reportReference(entityTarget(*id), id, mode, as)
+}
+
+func (w walker) reportExpr(e *Expr) {
 	if e != nil && w.visitExpr != nil {
 		w.visitExpr(e)
 	}
@@ -94,7 +96,7 @@ func objectTarget(o Object) Target { return Target{Class: ObjectTarget, Object: 
 // eachDependency calls visit for each reference of the record, in the order of their declaration.
 func (r Record) eachDependency(visit func(Dependency)) {
 	if k := kinds[r.Kind]; k != nil {
-		k.walk(r.Value, walker{visit: func(d Dependency, _ *ID) { visit(d) }})
+		k.walkReferences(r.Value, walker{visit: func(d Dependency, _ *ID) { visit(d) }})
 	}
 }
 
@@ -110,7 +112,7 @@ func (r Record) Remap(newID func(Dependency) (ID, error), editExpr func(*Expr) e
 	if err != nil {
 		return Record{}, err
 	}
-	k.walk(value, walker{
+	k.walkReferences(value, walker{
 		visit: func(d Dependency, id *ID) {
 			if err == nil && id != nil {
 				*id, err = newID(d)
@@ -152,7 +154,7 @@ func (s *Snapshot) Targets() Targets {
 	for r := range s.records(func(kind) bool { return true }) {
 		r.eachTarget(func(t Target) { all[t] = true })
 	}
-	for _, c := range Collections.unsorted(s) {
+	for _, c := range Collections.unsortedValues(s) {
 		column := c.Object()
 		for i := range c.Columns {
 			column.Column = c.Columns[i].ID

@@ -19,12 +19,12 @@ type routine struct {
 
 func defineRoutines(t *testing.T) *Kind[routine] {
 	t.Cleanup(func() { delete(kinds, "routine") })
-	return define(Kind[routine]{
+	return defineKind(Kind[routine]{
 		name: "routine", key: func(r *routine) string { return r.ID.Key() },
 		header: func(r *routine) header {
 			return header{id: r.ID, typ: "function", name: r.Name, owner: &r.Owner, schema: &r.Schema, version: &r.Version}
 		},
-		references: func(r *routine, w walker) { w.entity(&r.Reads, WholeDependency, "table") },
+		references: func(r *routine, w walker) { w.reportEntity(&r.Reads, WholeDependency, "table") },
 	})
 }
 

@@ -11,8 +11,8 @@ import (
 // record shows that the transaction has not ended. A RecordLock locks each changed record and keeps
 // its earlier value, which other transactions see.
 var (
-	Drafts      = define(Kind[Draft]{name: "draft", key: func(d *Draft) string { return d.ID.Key() }})
-	RecordLocks = define(Kind[RecordLock]{name: "hold", key: (*RecordLock).Key, public: (*RecordLock).public})
+	Drafts      = defineKind(Kind[Draft]{name: "draft", key: func(d *Draft) string { return d.ID.Key() }})
+	RecordLocks = defineKind(Kind[RecordLock]{name: "hold", key: (*RecordLock).Key, public: (*RecordLock).withoutSecrets})
 )
 
 // DraftPrimaryVShard is the vshard that holds the commit record of every transaction with a draft.
@@ -85,7 +85,7 @@ func (s *Snapshot) RolledBackTo(id DraftID, mark int) *Snapshot {
 	b := Edit(s)
 	for _, h := range s.RecordLocksOf(id) {
 		if r := h.At(mark); r != nil {
-			b.set(*r)
+			b.setRecord(*r)
 		}
 	}
 	return b.Snapshot(s.Version)

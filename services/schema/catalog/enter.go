@@ -10,7 +10,7 @@ import (
 // enterCollection maintains the index of collections by name.
 func enterCollection(b *Builder, old, new *Collection) {
 	if b.names == nil {
-		b.names = edit(b.s.names)
+		b.names = editTable(b.s.names)
 	}
 	if old != nil {
 		name := [2]string{old.Schema, old.Name}
@@ -28,9 +28,9 @@ func keepPrevious(b *Builder, old, new *Collection) {
 	switch {
 	case old == nil:
 	case new == nil:
-		b.set(Previous.Drop(old.key()))
+		b.setRecord(Previous.Drop(old.key()))
 	case old.Version < new.Version:
-		b.set(Previous.Put(old))
+		b.setRecord(Previous.Put(old))
 	}
 }
 
@@ -55,14 +55,14 @@ func enterShards(b *Builder, _, new *[]Shard) {
 	}
 }
 
-// check returns an error if the snapshot's collections contradict each other.
-func (s *Snapshot) check() error {
+// checkConsistency returns an error if the snapshot's collections contradict each other.
+func (s *Snapshot) checkConsistency() error {
 	for _, c := range s.Collections() {
 		if n := s.Lookup(c.Schema, c.Name); n != c {
 			return dberr.New(dberr.DataCorrupted, "catalog: collections %d and %d are both named %q", n.ID, c.ID, c.Name)
 		}
 	}
-	for _, p := range Previous.unsorted(s) {
+	for _, p := range Previous.unsortedValues(s) {
 		if s.Collection(p.ID) == nil {
 			return dberr.New(dberr.DataCorrupted, "catalog: collection %d has a previous descriptor but no current one", p.ID)
 		}

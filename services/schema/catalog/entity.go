@@ -77,12 +77,12 @@ func (r Record) Entity() (Entity, bool) {
 
 // WithOwner returns the record that gives the entity another owner.
 func (e Entity) WithOwner(owner string) Record {
-	return kinds[e.Record.Kind].edited(e.Record.Value, func(h header) { *h.owner = owner })
+	return kinds[e.Record.Kind].withEditedHeader(e.Record.Value, func(h header) { *h.owner = owner })
 }
 
 // WithSchema returns the record that moves the entity, which must be in a schema, to another one.
 func (e Entity) WithSchema(schema string) Record {
-	return kinds[e.Record.Kind].edited(e.Record.Value, func(h header) { *h.schema = schema })
+	return kinds[e.Record.Kind].withEditedHeader(e.Record.Value, func(h header) { *h.schema = schema })
 }
 
 // Drop returns the record that removes the entity.

@@ -101,7 +101,7 @@ func (x *Receiver) Decode(b []byte) (*Snapshot, error) {
 	default:
 		e := Edit(x.last)
 		for _, r := range d.Records {
-			e.set(r)
+			e.setRecord(r)
 		}
 		s = e.Snapshot(d.Version)
 		s.Schema = d.Schema

@@ -13,18 +13,18 @@ import (
 // These are the core record kinds. Snapshots, their encoding and the metadata group all work from
 // the table that define fills. A kind's name and key format are stored and must never change.
 var (
-	Collections = define(Kind[Collection]{
+	Collections = defineKind(Kind[Collection]{
 		name: "collection", key: (*Collection).key, id: func(c *Collection) ID { return c.ID }, enter: enterCollection, follow: keepPrevious,
-		header: (*Collection).header, references: (*Collection).references,
+		header: (*Collection).header, references: (*Collection).walkReferences,
 	})
 	// Previous holds each collection's previous descriptor, which a plan may still use.
-	Previous = define(Kind[Collection]{name: "previous", key: (*Collection).key})
-	Users    = define(Kind[User]{name: "user", key: func(u *User) string { return u.Name }, id: func(u *User) ID { return u.ID }, public: (*User).public, target: (*User).target})
-	Types    = define(Kind[Type]{name: "type", key: func(t *Type) string { return t.ID.Key() }, header: (*Type).header})
-	Settings = define(Kind[Setting]{name: "setting", key: func(s *Setting) string { return s.Name }, enter: enterSetting})
+	Previous = defineKind(Kind[Collection]{name: "previous", key: (*Collection).key})
+	Users    = defineKind(Kind[User]{name: "user", key: func(u *User) string { return u.Name }, id: func(u *User) ID { return u.ID }, public: (*User).withoutSecrets, target: (*User).target})
+	Types    = defineKind(Kind[Type]{name: "type", key: func(t *Type) string { return t.ID.Key() }, header: (*Type).header})
+	Settings = defineKind(Kind[Setting]{name: "setting", key: func(s *Setting) string { return s.Name }, enter: enterSetting})
 	// ShardMap is a single record, because the shards are only consistent as a whole.
-	ShardMap = define(Kind[[]Shard]{name: "shards", key: func(*[]Shard) string { return "map" }, check: checkShards, enter: enterShards, placement: true})
-	Nodes    = define(Kind[Node]{name: "node", key: func(n *Node) string { return n.Name }, placement: true})
+	ShardMap = defineKind(Kind[[]Shard]{name: "shards", key: func(*[]Shard) string { return "map" }, check: checkShards, enter: enterShards, placement: true})
+	Nodes    = defineKind(Kind[Node]{name: "node", key: func(n *Node) string { return n.Name }, placement: true})
 )
 
 // Kind describes one kind of catalog record, whose values have type *V.
@@ -61,27 +61,27 @@ type Kind[V any] struct {
 // kind is a Kind of any type.
 type kind interface {
 	decode(key string, value []byte) (any, error)
-	entered(b *Builder, old, new any)
-	followed(b *Builder, old, new any)
+	runEnterHook(b *Builder, old, new any)
+	runFollowHook(b *Builder, old, new any)
 	idOf(value any) ID
-	places() bool
-	withheld(value any) any
+	affectsPlacement() bool
+	withoutSecrets(value any) any
 	recordOf(value any) Record
 	clone(value any) (any, error)
 
 	hasHeader() bool
 	headerOf(value any) (header, bool)
-	edited(value any, edit func(header)) Record
+	withEditedHeader(value any, edit func(header)) Record
 	targetOf(value any) (Target, bool)
 	hasReferences() bool
-	walk(value any, w walker)
+	walkReferences(value any, w walker)
 	onlyGrantsAccess() bool
 	withGrants(value any, keep func(Grant) bool) any
 }
 
 var kinds = map[string]kind{} // by name
 
-func define[V any](k Kind[V]) *Kind[V] {
+func defineKind[V any](k Kind[V]) *Kind[V] {
 	kinds[k.name] = &k
 	return &k
 }
@@ -110,12 +110,12 @@ func (k *Kind[V]) Get(s *Snapshot, key string) *V {
 
 // All returns all values of the kind, sorted by key.
 func (k *Kind[V]) All(s *Snapshot) []*V {
-	all := k.unsorted(s)
+	all := k.unsortedValues(s)
 	slices.SortFunc(all, func(a, b *V) int { return cmp.Compare(k.key(a), k.key(b)) })
 	return all
 }
 
-func (k *Kind[V]) unsorted(s *Snapshot) []*V {
+func (k *Kind[V]) unsortedValues(s *Snapshot) []*V {
 	t := s.tables[k.name]
 	if t == nil {
 		return []*V{}
@@ -148,10 +148,10 @@ func (k *Kind[V]) Decode(key string, value []byte) (*V, error) {
 
 func (k *Kind[V]) decode(key string, value []byte) (any, error) { return k.Decode(key, value) }
 
-func (k *Kind[V]) entered(b *Builder, old, new any)  { call(k.enter, b, old, new) }
-func (k *Kind[V]) followed(b *Builder, old, new any) { call(k.follow, b, old, new) }
+func (k *Kind[V]) runEnterHook(b *Builder, old, new any)  { callHook(k.enter, b, old, new) }
+func (k *Kind[V]) runFollowHook(b *Builder, old, new any) { callHook(k.follow, b, old, new) }
 
-func call[V any](f func(b *Builder, old, new *V), b *Builder, old, new any) {
+func callHook[V any](f func(b *Builder, old, new *V), b *Builder, old, new any) {
 	if f != nil {
 		o, _ := old.(*V)
 		n, _ := new.(*V)
@@ -166,7 +166,7 @@ func (k *Kind[V]) idOf(value any) ID {
 	return 0
 }
 
-func (k *Kind[V]) places() bool              { return k.placement }
+func (k *Kind[V]) affectsPlacement() bool    { return k.placement }
 func (k *Kind[V]) hasHeader() bool           { return k.header != nil }
 func (k *Kind[V]) hasReferences() bool       { return k.references != nil }
 func (k *Kind[V]) onlyGrantsAccess() bool    { return k.grantsAccess }
@@ -192,8 +192,8 @@ func (k *Kind[V]) headerOf(value any) (header, bool) {
 	return header{}, false
 }
 
-// edited returns the next version of an entity, after edit has changed its header.
-func (k *Kind[V]) edited(value any, edit func(header)) Record {
+// withEditedHeader returns the next version of an entity, after edit has changed its header.
+func (k *Kind[V]) withEditedHeader(value any, edit func(header)) Record {
 	next := *value.(*V)
 	h := k.header(&next)
 	if edit(h); h.version != nil {
@@ -209,7 +209,7 @@ func (k *Kind[V]) targetOf(value any) (Target, bool) {
 	return Target{}, false
 }
 
-func (k *Kind[V]) walk(value any, w walker) {
+func (k *Kind[V]) walkReferences(value any, w walker) {
 	if v, ok := value.(*V); ok && k.references != nil {
 		k.references(v, w)
 	}

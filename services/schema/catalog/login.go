@@ -4,13 +4,13 @@ import "net/netip"
 
 // These are the record kinds that control logins.
 var (
-	APIKeys = define(Kind[APIKey]{
-		name: "api_key", key: func(k *APIKey) string { return k.Name }, public: (*APIKey).public,
-		target: (*APIKey).target, references: (*APIKey).references, grantsAccess: true,
+	APIKeys = defineKind(Kind[APIKey]{
+		name: "api_key", key: func(k *APIKey) string { return k.Name }, public: (*APIKey).withoutSecrets,
+		target: (*APIKey).target, references: (*APIKey).walkReferences, grantsAccess: true,
 	})
-	Denials = define(Kind[Denial]{name: "denial", key: (*Denial).Key, references: (*Denial).references})
+	Denials = defineKind(Kind[Denial]{name: "denial", key: (*Denial).Key, references: (*Denial).walkReferences})
 	// LoginRules is a single record, because the rules are only meaningful as a list.
-	LoginRules = define(Kind[RuleList]{name: "login_rules", key: func(*RuleList) string { return "all" }})
+	LoginRules = defineKind(Kind[RuleList]{name: "login_rules", key: func(*RuleList) string { return "all" }})
 )
 
 // APIKey is a credential for logging in as a role. Its times are timestamptz values.
@@ -23,7 +23,7 @@ type APIKey struct {
 	Expires *int64 `json:"expires,omitempty"` // nil if the key never expires
 }
 
-func (k *APIKey) public() *APIKey {
+func (k *APIKey) withoutSecrets() *APIKey {
 	n := *k
 	n.SCRAM = Withheld
 	return &n

@@ -100,7 +100,7 @@ func (s *Snapshot) Memberships() []*Membership {
 
 // HasMemberships reports whether a role that was created is a member of another role or has members.
 func (s *Snapshot) HasMemberships(role ID) bool {
-	return slices.ContainsFunc(Memberships.unsorted(s), func(m *Membership) bool { return m.Member == role || m.Role == role })
+	return slices.ContainsFunc(Memberships.unsortedValues(s), func(m *Membership) bool { return m.Member == role || m.Role == role })
 }
 
 // OwnerID returns the ID of the owner that a descriptor names. An unknown name means the first

@@ -58,7 +58,7 @@ func (r *Record) ID() ID {
 // specific to this cluster and does not affect the meaning of statements.
 func (r *Record) Places() bool {
 	k := kinds[r.Kind]
-	return k != nil && k.places()
+	return k != nil && k.affectsPlacement()
 }
 
 // Changes returns the records that turn one snapshot into another, sorted by kind and key. Removed
@@ -69,8 +69,8 @@ func Changes(from, to *Snapshot) []Record {
 	}
 	var all []Record
 	changes := func(name string) {
-		differences(from.tables[name], to.tables[name], func(key string, old, new any) {
-			if !same(old, new) {
+		forEachDifference(from.tables[name], to.tables[name], func(key string, old, new any) {
+			if !isSameValue(old, new) {
 				all = append(all, Record{Kind: name, Key: key, Value: new})
 			}
 		})
@@ -91,8 +91,8 @@ func compareRecords(a, b Record) int {
 	return cmp.Or(cmp.Compare(a.Kind, b.Kind), cmp.Compare(a.Key, b.Key))
 }
 
-// same reports whether two values are the same pointer, or equal raw JSON.
-func same(old, new any) bool {
+// isSameValue reports whether two values are the same pointer, or equal raw JSON.
+func isSameValue(old, new any) bool {
 	a, raw := old.(json.RawMessage)
 	b, both := new.(json.RawMessage)
 	if raw || both {
@@ -106,13 +106,13 @@ func same(old, new any) bool {
 func Restore(version, schema uint64, records []Record) (*Snapshot, error) {
 	b := Edit(nil)
 	for _, r := range records {
-		if r.Key == "" || r.Value == nil || b.set(r) != nil {
+		if r.Key == "" || r.Value == nil || b.setRecord(r) != nil {
 			return nil, dberr.New(dberr.DataCorrupted, "catalog record %s %q has no key, has no value or is duplicated", r.Kind, r.Key)
 		}
 	}
 	s := b.Snapshot(version)
 	s.Schema = schema
-	if err := s.check(); err != nil {
+	if err := s.checkConsistency(); err != nil {
 		return nil, err
 	}
 	return s, nil

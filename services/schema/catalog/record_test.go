@@ -171,7 +171,7 @@ func TestChangesAddUp(t *testing.T) {
 			if have, err := got.Append(nil); err != nil || !bytes.Equal(have, want) {
 				rt.Fatalf("got  %s, %v\nwant %s", have, err, want)
 			}
-			if !maps.Equal(got.Settings(), s.Settings()) || !reflect.DeepEqual(got.Shards(), s.Shards()) || got.check() != nil {
+			if !maps.Equal(got.Settings(), s.Settings()) || !reflect.DeepEqual(got.Shards(), s.Shards()) || got.checkConsistency() != nil {
 				rt.Fatal("what follows from the records differs")
 			}
 		}

@@ -44,4 +44,4 @@ type Membership struct {
 func (m *Membership) Key() string { return m.Member.Key() + " " + m.Role.Key() }
 
 // Memberships is the record kind of Membership.
-var Memberships = define(Kind[Membership]{name: "membership", key: (*Membership).Key, references: (*Membership).references, grantsAccess: true})
+var Memberships = defineKind(Kind[Membership]{name: "membership", key: (*Membership).Key, references: (*Membership).walkReferences, grantsAccess: true})

@@ -42,8 +42,8 @@ type Extension struct {
 
 // These are the record kinds of Schema and Extension. Both are keyed by name.
 var (
-	Schemas    = define(Kind[Schema]{name: "schema", key: func(s *Schema) string { return s.Name }, id: func(s *Schema) ID { return s.ID }, header: (*Schema).header})
-	Extensions = define(Kind[Extension]{name: "extension", key: func(e *Extension) string { return e.Name }, id: func(e *Extension) ID { return e.ID }, header: (*Extension).header})
+	Schemas    = defineKind(Kind[Schema]{name: "schema", key: func(s *Schema) string { return s.Name }, id: func(s *Schema) ID { return s.ID }, header: (*Schema).header})
+	Extensions = defineKind(Kind[Extension]{name: "extension", key: func(e *Extension) string { return e.Name }, id: func(e *Extension) ID { return e.ID }, header: (*Extension).header})
 )
 
 // SchemaNamed returns a schema, nil if there is none.
@@ -59,7 +59,7 @@ func (s *Snapshot) SchemaNamed(name string) *Schema {
 
 // Schemas returns all schemas, sorted by name.
 func (s *Snapshot) Schemas() []*Schema {
-	all := slices.DeleteFunc(Schemas.unsorted(s), func(n *Schema) bool { return n.Dropped })
+	all := slices.DeleteFunc(Schemas.unsortedValues(s), func(n *Schema) bool { return n.Dropped })
 	if s.SchemaNamed(PublicSchema) == public {
 		all = append(all, public)
 	}

@@ -9,22 +9,22 @@ const Withheld = "********"
 // Public returns the record without its secrets.
 func (r Record) Public() Record {
 	if k := kinds[r.Kind]; k != nil {
-		r.Value = k.withheld(r.Value)
+		r.Value = k.withoutSecrets(r.Value)
 	}
 	return r
 }
 
 // Secret reports whether the record contains a secret or a withheld secret.
-func (r Record) Secret() bool { return !same(r.Public().Value, r.Value) }
+func (r Record) Secret() bool { return !isSameValue(r.Public().Value, r.Value) }
 
-func (k *Kind[V]) withheld(value any) any {
+func (k *Kind[V]) withoutSecrets(value any) any {
 	if v, ok := value.(*V); ok && k.public != nil {
 		return k.public(v)
 	}
 	return value
 }
 
-func (u *User) public() *User {
+func (u *User) withoutSecrets() *User {
 	if u.SCRAM == "" {
 		return u
 	}
@@ -33,7 +33,7 @@ func (u *User) public() *User {
 	return &n
 }
 
-func (h *RecordLock) public() *RecordLock {
+func (h *RecordLock) withoutSecrets() *RecordLock {
 	n := *h
 	n.Before = slices.Clone(h.Before)
 	for i := range n.Before {

@@ -49,15 +49,15 @@ func (s *Snapshot) SeenBy(id DraftID) *Snapshot {
 
 func (s *Snapshot) seenBy(id DraftID) *Snapshot {
 	b, in := Edit(s), draftVisibility{held: map[ID]held{}}
-	for _, d := range Drafts.unsorted(s) {
-		if b.set(Drafts.Drop(d.ID.Key())); d.ID == id {
+	for _, d := range Drafts.unsortedValues(s) {
+		if b.setRecord(Drafts.Drop(d.ID.Key())); d.ID == id {
 			in.viewer = id.Key()
 		} else {
 			in.others = append(in.others, d.ID)
 		}
 	}
-	for _, h := range RecordLocks.unsorted(s) {
-		if b.set(RecordLocks.Drop(h.Key())); h.Draft == id {
+	for _, h := range RecordLocks.unsortedValues(s) {
+		if b.setRecord(RecordLocks.Drop(h.Key())); h.Draft == id {
 			continue
 		}
 		r := *h.At(0)
@@ -68,7 +68,7 @@ func (s *Snapshot) seenBy(id DraftID) *Snapshot {
 				same.Version, r.Value = now.Version, &same // Shards reject older versions.
 			}
 		}
-		b.set(r)
+		b.setRecord(r)
 	}
 	seen := b.Snapshot(s.Version)
 	seen.Schema, seen.sight = s.Schema, in

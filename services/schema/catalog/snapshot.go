@@ -65,7 +65,7 @@ var ErrRewriting = dberr.New(dberr.SchemaChanged, "the table is being rewritten"
 // Rewriting returns ErrRewriting if the named collection, or the collection that owns the named
 // index, is being replaced by a copy. Lookup does not find a collection during that time.
 func (s *Snapshot) Rewriting(schema, name string) error {
-	for _, c := range Collections.unsorted(s) {
+	for _, c := range Collections.unsortedValues(s) {
 		if c.Life == Rewriting && c.Schema == schema &&
 			(c.Name == name || slices.ContainsFunc(c.Indexes, func(ix Index) bool { return ix.Name == name })) {
 			return ErrRewriting
@@ -81,7 +81,7 @@ func (s *Snapshot) Collections() []*Collection {
 
 // AllCollections returns all descriptors regardless of their Life, sorted by ID.
 func (s *Snapshot) AllCollections() []*Collection {
-	all := Collections.unsorted(s)
+	all := Collections.unsortedValues(s)
 	slices.SortFunc(all, func(a, b *Collection) int { return cmp.Compare(a.ID, b.ID) })
 	return all
 }

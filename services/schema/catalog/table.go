@@ -49,7 +49,7 @@ type draft[K comparable, V any] struct {
 	own [parts]bool // parts that have already been copied
 }
 
-func edit[K comparable, V any](t *table[K, V]) *draft[K, V] {
+func editTable[K comparable, V any](t *table[K, V]) *draft[K, V] {
 	d := &draft[K, V]{}
 	if t != nil {
 		d.table = *t
@@ -57,7 +57,7 @@ func edit[K comparable, V any](t *table[K, V]) *draft[K, V] {
 	return d
 }
 
-func (d *draft[K, V]) part(k K) map[K]V {
+func (d *draft[K, V]) writablePart(k K) map[K]V {
 	i := partOf(k)
 	if !d.own[i] {
 		m := map[K]V{}
@@ -70,22 +70,22 @@ func (d *draft[K, V]) part(k K) map[K]V {
 }
 
 func (d *draft[K, V]) set(k K, v V) {
-	m := d.part(k)
+	m := d.writablePart(k)
 	d.len -= len(m)
 	m[k] = v
 	d.len += len(m)
 }
 
 func (d *draft[K, V]) remove(k K) {
-	m := d.part(k)
+	m := d.writablePart(k)
 	d.len -= len(m)
 	delete(m, k)
 	d.len += len(m)
 }
 
-// differences calls f for each key whose value may differ between two tables. It passes the zero
+// forEachDifference calls f for each key whose value may differ between two tables. It passes the zero
 // value for a missing entry.
-func differences[K comparable, V any](from, to *table[K, V], f func(k K, old, new V)) {
+func forEachDifference[K comparable, V any](from, to *table[K, V], f func(k K, old, new V)) {
 	var none table[K, V]
 	if from == nil {
 		from = &none

@@ -138,7 +138,7 @@ func (s *Snapshot) Type(oid ID) *Type {
 
 // TypeNamed returns the user-defined type or row type with the given name, or nil if there is none.
 func (s *Snapshot) TypeNamed(schema, name string) *Type {
-	for _, t := range Types.unsorted(s) {
+	for _, t := range Types.unsortedValues(s) {
 		if t.Name == name && t.Schema == schema {
 			return t
 		}
