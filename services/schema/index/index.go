@@ -85,7 +85,7 @@ func New(c *catalog.Collection, d *catalog.Index) (*Index, error) {
 		switch {
 		case p.Column == 0:
 			stored = true
-			if x.parts[i].expr, err = compile(p.Expr); err != nil {
+			if x.parts[i].expr, err = compileStoredExpr(p.Expr); err != nil {
 				return nil, err
 			}
 		case x.parts[i].column < 0:
@@ -93,7 +93,7 @@ func New(c *catalog.Collection, d *catalog.Index) (*Index, error) {
 		}
 	}
 	if d.Where != nil {
-		w, err := compile(d.Where)
+		w, err := compileStoredExpr(d.Where)
 		if err != nil {
 			return nil, err
 		}
@@ -109,7 +109,7 @@ func New(c *catalog.Collection, d *catalog.Index) (*Index, error) {
 	return x, nil
 }
 
-func compile(e *catalog.Expr) (exec.Compiled, error) {
+func compileStoredExpr(e *catalog.Expr) (exec.Compiled, error) {
 	x, _, err := expr.Decode(e.Bound)
 	if err != nil {
 		return exec.Compiled{}, err
@@ -151,8 +151,8 @@ func (r *Row) Set(vals []value.Value, vshard uint16, key []byte) {
 	r.entry.VShard, r.entry.Key = vshard, key
 }
 
-// stored returns the row in the layout that the stored expressions of x expect.
-func (r *Row) stored(x *Index) *value.Batch {
+// byColumnID returns the row in the layout that the stored expressions of x expect.
+func (r *Row) byColumnID(x *Index) *value.Batch {
 	if r.laid || x.columns == nil {
 		return &r.byID
 	}
@@ -174,7 +174,7 @@ func (r *Row) stored(x *Index) *value.Batch {
 // the index's predicate excludes the row.
 func (x *Index) Parts(c *expr.Ctx, r *Row) (vals []value.Value, ok bool, err error) {
 	if x.where != nil {
-		v, err := x.where.Eval(c, r.stored(x), 0)
+		v, err := x.where.Eval(c, r.byColumnID(x), 0)
 		if err != nil || !v.IsTrue() {
 			return nil, false, err
 		}
@@ -186,7 +186,7 @@ func (x *Index) Parts(c *expr.Ctx, r *Row) (vals []value.Value, ok bool, err err
 			vals = append(vals, r.vals[p.column])
 			continue
 		}
-		v, err := p.expr.Eval(c, r.stored(x), 0)
+		v, err := p.expr.Eval(c, r.byColumnID(x), 0)
 		if err != nil {
 			return nil, false, err
 		}
