@@ -78,13 +78,13 @@ func (Kind) Match(x *catalog.Index, q *kind.Query) (kind.Access, bool) {
 		return a, a.Equal > 0 || a.Lower || a.Upper
 	}
 	var ok bool
-	a.Reverse, ok = order(x.Parts, a.Equal, q.Order)
+	a.Reverse, ok = matchOrder(x.Parts, a.Equal, q.Order)
 	return a, ok
 }
 
-// order reports whether the index, with its first equal parts fixed, yields the wanted order or its
+// matchOrder reports whether the index, with its first equal parts fixed, yields the wanted order or its
 // reverse.
-func order(parts []catalog.IndexPart, equal int, keys []kind.Order) (reverse, ok bool) {
+func matchOrder(parts []catalog.IndexPart, equal int, keys []kind.Order) (reverse, ok bool) {
 	for i, k := range keys {
 		if k.Part != equal+i {
 			return false, false
@@ -114,7 +114,7 @@ func (Kind) Span(x *catalog.Index, r *kind.Range) (s plan.Span, none bool) {
 		p = value.AppendKey(p, v, x.Parts[i].Desc, x.Parts[i].NullsFirst)
 	}
 	if r.Bounded {
-		return bounded(p, &x.Parts[len(r.Equal)], r.Lower, r.Upper)
+		return rangeSpan(p, &x.Parts[len(r.Equal)], r.Lower, r.Upper)
 	}
 	if len(p) > 0 {
 		s = plan.Span{Lower: p, Upper: value.PrefixEnd(p)}
@@ -122,8 +122,8 @@ func (Kind) Span(x *catalog.Index, r *kind.Range) (s plan.Span, none bool) {
 	return s, false
 }
 
-// bounded returns the span of a range under the key prefix p. The span excludes NULLs.
-func bounded(p []byte, part *catalog.IndexPart, low, high kind.Bound) (s plan.Span, none bool) {
+// rangeSpan returns the span of a range under the key prefix p. The span excludes NULLs.
+func rangeSpan(p []byte, part *catalog.IndexPart, low, high kind.Bound) (s plan.Span, none bool) {
 	enc := func(v value.Value) []byte {
 		return value.AppendKey(slices.Clone(p), v, part.Desc, part.NullsFirst)
 	}
