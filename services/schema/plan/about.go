@@ -61,8 +61,8 @@ type About struct {
 	Returning *Returning
 }
 
-// read returns the About of a read from this source.
-func (s *Source) read() About {
+// aboutRead returns the About of a read from this source.
+func (s *Source) aboutRead() About {
 	a := About{Class: Reads, Table: s.Table, RequiresAny: toRead, Source: s}
 	if s.Lock != NoLock {
 		a.Class, a.RequiresAny = Locks, toLock
@@ -78,14 +78,14 @@ func (u *Update) about() About {
 	return About{Class: Writes, Table: u.Source.Table, RequiresAny: catalog.UpdatePrivilege, Source: &u.Source, Update: u, Returning: u.Returning}
 }
 
-// naming returns a copy of a with the keys of the rows that the operation accesses.
-func (a About) naming(keys []Key) About {
+// withKeys returns a copy of a with the keys of the rows that the operation accesses.
+func (a About) withKeys(keys []Key) About {
 	a.Keys = keys
 	return a
 }
 
-// scanning marks the operation as a scan with the given access.
-func (a About) scanning(x Access) About {
+// withScan marks the operation as a scan with the given access.
+func (a About) withScan(x Access) About {
 	a.Scans, a.Access = true, x
 	return a
 }

@@ -52,7 +52,7 @@ func (o Owner) Row() Key { return Key{VShard: uint16(o[0])<<8 | uint16(o[1]), Ke
 func (*Claim) Kind() Kind         { return KindClaim }
 func (o *Claim) About() About     { return About{Class: Writes, Table: o.Table, RequiresAny: toWrite} }
 func (o *Claim) Items() Items     { return &o.Keys }
-func (o *Claim) Only(is []int) Op { c := *o; c.Keys = pick(o.Keys, is); return &c }
+func (o *Claim) Only(is []int) Op { c := *o; c.Keys = selectIndexes(o.Keys, is); return &c }
 
 // BackfillKeys creates unique-key entries for an index that is being built, for the keys that the
 // rows (To) had at timestamp At. It fails with UniqueViolation if another row had the same key at
@@ -71,7 +71,7 @@ type BackfillKeys struct {
 func (*BackfillKeys) Kind() Kind         { return KindBackfillKeys }
 func (o *BackfillKeys) About() About     { return About{Class: Maintains, Table: o.Table} }
 func (o *BackfillKeys) Items() Items     { return &o.Keys }
-func (o *BackfillKeys) Only(is []int) Op { c := *o; c.Keys = pick(o.Keys, is); return &c }
+func (o *BackfillKeys) Only(is []int) Op { c := *o; c.Keys = selectIndexes(o.Keys, is); return &c }
 
 // DropKeys removes all unique-key entries of a dropped index from this shard.
 type DropKeys struct{ Keys catalog.ID }

@@ -192,23 +192,23 @@ func (*BackfillIndex) Kind() Kind { return KindBackfillIndex }
 func (*DropIndex) Kind() Kind     { return KindDropIndex }
 
 func (o *PointGet) About() About {
-	a := o.Source.read().naming(o.Keys)
+	a := o.Source.aboutRead().withKeys(o.Keys)
 	a.Few = len(o.Keys) <= 1024
 	return a
 }
-func (o *Scan) About() About { return o.Source.read().scanning(Access{}) }
+func (o *Scan) About() About { return o.Source.aboutRead().withScan(Access{}) }
 func (o *RangeScan) About() About {
-	a := o.Source.read().scanning(Access{Span: o.Span})
+	a := o.Source.aboutRead().withScan(Access{Span: o.Span})
 	a.Reverse = o.Reverse
 	return a
 }
 func (o *IndexLookup) About() About {
-	a := o.Source.read().scanning(Access{Index: o.Index, Span: o.Span})
+	a := o.Source.aboutRead().withScan(Access{Index: o.Index, Span: o.Span})
 	a.Reverse = o.Reverse
 	return a
 }
 func (o *Expand) About() About {
-	a := o.Source.read().scanning(Access{Index: o.Index, Spans: o.Spans})
+	a := o.Source.aboutRead().withScan(Access{Index: o.Index, Spans: o.Spans})
 	if len(o.Spans) == 0 {
 		a.Access.Span = Span{Lower: []byte{0}, Upper: []byte{0}} // an empty span, because the zero Span covers all keys
 	}
@@ -218,19 +218,19 @@ func (o *Expand) About() About {
 func (o *PointInsert) About() About { return o.Write.about() }
 func (o *PointUpsert) About() About { return o.Write.about() }
 func (o *BatchInsert) About() About { return o.Write.about() }
-func (o *PointUpdate) About() About { return o.Update.about().naming(o.Keys) }
-func (o *BulkUpdate) About() About  { return o.Update.about().scanning(o.Access) }
+func (o *PointUpdate) About() About { return o.Update.about().withKeys(o.Keys) }
+func (o *BulkUpdate) About() About  { return o.Update.about().withScan(o.Access) }
 func (o *PointDelete) About() About {
-	return About{Class: Removes, Table: o.Source.Table, RequiresAny: toDelete, Source: &o.Source, Returning: o.Returning}.naming(o.Keys)
+	return About{Class: Removes, Table: o.Source.Table, RequiresAny: toDelete, Source: &o.Source, Returning: o.Returning}.withKeys(o.Keys)
 }
 func (o *BulkDelete) About() About {
-	return About{Class: Removes, Table: o.Source.Table, RequiresAny: toDelete, Source: &o.Source, Returning: o.Returning}.scanning(o.Access)
+	return About{Class: Removes, Table: o.Source.Table, RequiresAny: toDelete, Source: &o.Source, Returning: o.Returning}.withScan(o.Access)
 }
 func (o *Truncate) About() About {
-	return About{Class: Removes, Table: o.Table, RequiresAny: catalog.TruncatePrivilege, Source: &Source{Table: o.Table}}.scanning(Access{})
+	return About{Class: Removes, Table: o.Table, RequiresAny: catalog.TruncatePrivilege, Source: &Source{Table: o.Table}}.withScan(Access{})
 }
 func (o *BackfillIndex) About() About {
-	return About{Class: Maintains, Table: o.Table}.scanning(accessAfter(o.After))
+	return About{Class: Maintains, Table: o.Table}.withScan(accessAfter(o.After))
 }
 func (o *DropIndex) About() About { return About{Class: Maintains} }
 
@@ -239,9 +239,9 @@ func (o *PointUpdate) Items() Items { return &o.Keys }
 func (o *PointDelete) Items() Items { return &o.Keys }
 func (w *Write) Items() Items       { return &w.Rows }
 
-func (o *PointGet) Only(is []int) Op    { c := *o; c.Keys = pick(o.Keys, is); return &c }
-func (o *PointUpdate) Only(is []int) Op { c := *o; c.Keys = pick(o.Keys, is); return &c }
-func (o *PointDelete) Only(is []int) Op { c := *o; c.Keys = pick(o.Keys, is); return &c }
-func (o *PointInsert) Only(is []int) Op { c := *o; c.Rows = pick(o.Rows, is); return &c }
-func (o *PointUpsert) Only(is []int) Op { c := *o; c.Rows = pick(o.Rows, is); return &c }
-func (o *BatchInsert) Only(is []int) Op { c := *o; c.Rows = pick(o.Rows, is); return &c }
+func (o *PointGet) Only(is []int) Op    { c := *o; c.Keys = selectIndexes(o.Keys, is); return &c }
+func (o *PointUpdate) Only(is []int) Op { c := *o; c.Keys = selectIndexes(o.Keys, is); return &c }
+func (o *PointDelete) Only(is []int) Op { c := *o; c.Keys = selectIndexes(o.Keys, is); return &c }
+func (o *PointInsert) Only(is []int) Op { c := *o; c.Rows = selectIndexes(o.Rows, is); return &c }
+func (o *PointUpsert) Only(is []int) Op { c := *o; c.Rows = selectIndexes(o.Rows, is); return &c }
+func (o *BatchInsert) Only(is []int) Op { c := *o; c.Rows = selectIndexes(o.Rows, is); return &c }

@@ -18,7 +18,7 @@ type Owners struct {
 func (*Owners) Kind() Kind         { return KindOwners }
 func (o *Owners) About() About     { return About{Class: Reads, Table: o.Table, RequiresAny: toRead} }
 func (o *Owners) Items() Items     { return &o.Keys }
-func (o *Owners) Only(is []int) Op { c := *o; c.Keys = pick(o.Keys, is); return &c }
+func (o *Owners) Only(is []int) Op { c := *o; c.Keys = selectIndexes(o.Keys, is); return &c }
 
 // SourceOf returns a Source that reads the given columns of a table in the given order.
 func SourceOf(c *catalog.Collection, columns []uint32) Source {

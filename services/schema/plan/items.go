@@ -32,8 +32,8 @@ func (r *Rows) At(i int) (uint16, int) { return (*r)[i].VShard, len((*r)[i].Key)
 func (k *Key) Len() int             { return 1 }
 func (k *Key) At(int) (uint16, int) { return k.VShard, len(k.Key) }
 
-// pick returns the elements of s at the indexes is.
-func pick[S ~[]T, T any](s S, is []int) S {
+// selectIndexes returns the elements of s at the indexes is.
+func selectIndexes[S ~[]T, T any](s S, is []int) S {
 	out := make(S, len(is))
 	for i, at := range is {
 		out[i] = s[at]

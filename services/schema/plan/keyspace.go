@@ -152,6 +152,8 @@ func (o *KeyspaceGet) Items() Items   { return &o.Keys }
 func (o *KeyspaceLend) Items() Items  { return &o.Keys }
 func (o *KeyspaceStore) Items() Items { return &o.Rows }
 
-func (o *KeyspaceGet) Only(is []int) Op   { return &KeyspaceGet{o.Table, pick(o.Keys, is)} }
-func (o *KeyspaceLend) Only(is []int) Op  { return &KeyspaceLend{o.Table, pick(o.Keys, is), o.Limit} }
-func (o *KeyspaceStore) Only(is []int) Op { return &KeyspaceStore{o.Table, pick(o.Rows, is)} }
+func (o *KeyspaceGet) Only(is []int) Op { return &KeyspaceGet{o.Table, selectIndexes(o.Keys, is)} }
+func (o *KeyspaceLend) Only(is []int) Op {
+	return &KeyspaceLend{o.Table, selectIndexes(o.Keys, is), o.Limit}
+}
+func (o *KeyspaceStore) Only(is []int) Op { return &KeyspaceStore{o.Table, selectIndexes(o.Rows, is)} }

@@ -52,7 +52,7 @@ func (o *KVDelete) About() About {
 	return About{Class: Removes, Table: o.Table, RequiresAny: toDelete, Engine: catalog.KeyValue}
 }
 func (o *KVScan) About() About {
-	return About{Class: Reads, Table: o.Table, RequiresAny: toRead, Engine: catalog.KeyValue}.scanning(accessAfter(o.After))
+	return About{Class: Reads, Table: o.Table, RequiresAny: toRead, Engine: catalog.KeyValue}.withScan(accessAfter(o.After))
 }
 
 func (o *KVGet) Items() Items    { return &o.Key }

@@ -11,4 +11,4 @@ type Size struct {
 
 func (*Size) Kind() Kind { return KindSize }
 
-func (*Size) About() About { return About{Class: Reads, Open: true}.scanning(Access{}) }
+func (*Size) About() About { return About{Class: Reads, Open: true}.withScan(Access{}) }

@@ -24,5 +24,5 @@ const (
 func (*Statistics) Kind() Kind { return KindStatistics }
 
 func (o *Statistics) About() About {
-	return About{Class: Reads, Table: o.Table, Open: true}.scanning(Access{})
+	return About{Class: Reads, Table: o.Table, Open: true}.withScan(Access{})
 }
