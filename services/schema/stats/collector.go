@@ -48,19 +48,19 @@ func NewCollector(t *catalog.Collection, size int, r *rand.Rand) *Collector {
 		}
 	}
 	c.hashes = make([]uint64, len(c.places))
-	c.index(0, t.PrimaryKey)
+	c.registerIndex(0, t.PrimaryKey)
 	for i := range t.Indexes {
 		var ids []uint32
 		for _, p := range t.Indexes[i].Parts {
 			ids = append(ids, p.Column)
 		}
-		c.index(t.Indexes[i].ID, ids)
+		c.registerIndex(t.Indexes[i].ID, ids)
 	}
 	return c
 }
 
-// index registers the key prefixes of an index for counting, up to its first expression.
-func (c *Collector) index(index catalog.ID, ids []uint32) {
+// registerIndex registers the key prefixes of an index for counting, up to its first expression.
+func (c *Collector) registerIndex(index catalog.ID, ids []uint32) {
 	var parts []int
 	for _, id := range ids {
 		i := slices.IndexFunc(c.sum.columns, func(s columnSummary) bool { return s.id == id })
@@ -106,7 +106,7 @@ func (c *Collector) Add(row []value.Value, bytes int) {
 	}
 	vals := make([]value.Value, len(c.places))
 	for i, at := range c.places {
-		vals[i] = shorten(row[at]).Clone()
+		vals[i] = truncateValue(row[at]).Clone()
 	}
 	if c.drawn = append(c.drawn, drawn{vals, c.weight, priority}); len(c.drawn) == 2*c.size {
 		slices.SortFunc(c.drawn, func(a, b drawn) int { return cmp.Compare(b.priority, a.priority) })
@@ -114,16 +114,16 @@ func (c *Collector) Add(row []value.Value, bytes int) {
 	}
 }
 
-// shorten truncates a long string to a prefix that is still longer than maxValue. It returns NULL
+// truncateValue truncates a long string to a prefix that is still longer than maxValue. It returns NULL
 // for any other long value.
-func shorten(v value.Value) value.Value {
+func truncateValue(v value.Value) value.Value {
 	const cut = maxValue + 4 // room for one more character
 	switch s := v.Str(); {
 	case len(s) <= cut:
 		return v
 	case v.Kind() == value.Bytea:
 		return value.NewString(value.Bytea, s[:cut])
-	case family(v.Kind()) == value.Text:
+	case kindFamily(v.Kind()) == value.Text:
 		return value.NewString(v.Kind(), strings.ToValidUTF8(s[:cut], ""))
 	}
 	return value.Value{}
@@ -152,7 +152,7 @@ func (c *Collector) Summary() *Summary {
 				points = append(points, p)
 			}
 		}
-		sum.columns[i].points = condense(points, 2)
+		sum.columns[i].points = condensePoints(points, 2)
 	}
 	return &sum
 }

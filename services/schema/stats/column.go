@@ -25,8 +25,8 @@ type step struct {
 
 // Equal returns the estimated fraction of rows whose value equals v. v must not be NULL.
 func (c *Column) Equal(v value.Value) float64 {
-	if c.compares(v) {
-		if i, found := c.find(v); found && c.steps[i].equal > 0 {
+	if c.isComparable(v) {
+		if i, found := c.findStep(v); found && c.steps[i].equal > 0 {
 			return c.steps[i].equal
 		}
 	}
@@ -36,11 +36,11 @@ func (c *Column) Equal(v value.Value) float64 {
 // Below returns the estimated fraction of rows whose value is less than v. v must not be NULL.
 func (c *Column) Below(v value.Value) float64 {
 	all := 1 - c.Nulls
-	if !c.compares(v) {
+	if !c.isComparable(v) {
 		return all / 2
 	}
 	var share float64
-	switch i, found := c.find(v); {
+	switch i, found := c.findStep(v); {
 	case found:
 		share = c.steps[i].below
 	case i == len(c.steps):
@@ -48,22 +48,22 @@ func (c *Column) Below(v value.Value) float64 {
 	case i > 0:
 		low, high := &c.steps[i-1], &c.steps[i]
 		from := low.below + low.equal
-		share = from + (high.below-from)*between(low.v, v, high.v)
+		share = from + (high.below-from)*relativePosition(low.v, v, high.v)
 	}
 	return c.edge*all + share*(1-2*c.edge)
 }
 
-func (c *Column) find(v value.Value) (int, bool) {
+func (c *Column) findStep(v value.Value) (int, bool) {
 	return slices.BinarySearchFunc(c.steps, v, func(s step, v value.Value) int { return value.Compare(s.v, v) })
 }
 
-// compares reports whether v can be compared with the steps.
-func (c *Column) compares(v value.Value) bool {
-	return len(c.steps) > 0 && family(c.steps[0].v.Kind()) == family(v.Kind())
+// isComparable reports whether v can be compared with the steps.
+func (c *Column) isComparable(v value.Value) bool {
+	return len(c.steps) > 0 && kindFamily(c.steps[0].v.Kind()) == kindFamily(v.Kind())
 }
 
-// family maps kinds with the same representation to one kind.
-func family(k value.Kind) value.Kind {
+// kindFamily maps kinds with the same representation to one kind.
+func kindFamily(k value.Kind) value.Kind {
 	switch k {
 	case value.Int2, value.Int4:
 		return value.Int8
@@ -77,25 +77,25 @@ func family(k value.Kind) value.Kind {
 	return k
 }
 
-// between returns the relative position of v between low and high, from 0 to 1.
-func between(low, v, high value.Value) float64 {
+// relativePosition returns the relative position of v between low and high, from 0 to 1.
+func relativePosition(low, v, high value.Value) float64 {
 	a, b := low.Str(), high.Str()
 	same := 0
 	for same < min(len(a), len(b)) && a[same] == b[same] {
 		same++
 	}
-	from := position(low, same)
-	f := (position(v, same) - from) / (position(high, same) - from)
+	from := numericPosition(low, same)
+	f := (numericPosition(v, same) - from) / (numericPosition(high, same) - from)
 	if math.IsNaN(f) {
 		return 0.5
 	}
 	return min(max(f, 0), 1)
 }
 
-// position maps a value to a number for interpolation, ignoring the first skip bytes of a string.
+// numericPosition maps a value to a number for interpolation, ignoring the first skip bytes of a string.
 // It returns NaN if the type has no such mapping.
-func position(v value.Value, skip int) float64 {
-	switch k := family(v.Kind()); {
+func numericPosition(v value.Value, skip int) float64 {
+	switch k := kindFamily(v.Kind()); {
 	case k == value.Float8:
 		return v.Float()
 	case k == value.Numeric:

@@ -15,7 +15,7 @@ func poolOf[K comparable](pools map[K]*pool, key K, s *Summary, values sketch) *
 	}
 	p.rows += s.Rows
 	p.seen += float64(s.seen)
-	p.sketch.unite(values)
+	p.sketch.mergeSketch(values)
 	return p
 }
 
@@ -46,20 +46,20 @@ func Merge(shards []*Summary, share float64) *Table {
 		}
 	}
 	for id, p := range columns {
-		t.columns[id] = p.column(t.Rows)
+		t.columns[id] = p.computeColumn(t.Rows)
 	}
 	for id, p := range prefixes {
-		t.prefixes[id] = p.sketch.distinct(t.Rows, p.seen/t.Rows)
+		t.prefixes[id] = p.sketch.estimateDistinct(t.Rows, p.seen/t.Rows)
 	}
 	return t
 }
 
-// column computes the statistics of a column in a table with the given number of rows.
-func (p *pool) column(rows float64) *Column {
+// computeColumn computes the statistics of a column in a table with the given number of rows.
+func (p *pool) computeColumn(rows float64) *Column {
 	c := &Column{Nulls: min(p.nulls/p.rows, 1)}
 	all := 1 - c.Nulls
-	c.Distinct = p.sketch.distinct(rows*all, p.seen/rows)
-	points := condense(p.points, sureHits)
+	c.Distinct = p.sketch.estimateDistinct(rows*all, p.seen/rows)
+	points := condensePoints(p.points, sureHits)
 	var sum, below float64
 	for _, x := range points {
 		sum += x.rows

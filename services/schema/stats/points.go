@@ -25,10 +25,10 @@ type point struct {
 	hits uint32
 }
 
-// condense sorts points and reduces them to at most maxPoints: the most common values that have at
+// condensePoints sorts points and reduces them to at most maxPoints: the most common values that have at
 // least the given hits, and histogram bounds that each represent the same number of other rows.
-func condense(points []point, hits uint32) []point {
-	points = fold(points)
+func condensePoints(points []point, hits uint32) []point {
+	points = mergeEqualPoints(points)
 	var common []*point
 	for i := range points {
 		if p := &points[i]; p.hits >= hits {
@@ -64,8 +64,8 @@ func condense(points []point, hits uint32) []point {
 	return out
 }
 
-// fold sorts points and merges those with equal values.
-func fold(points []point) []point {
+// mergeEqualPoints sorts points and merges those with equal values.
+func mergeEqualPoints(points []point) []point {
 	slices.SortFunc(points, func(a, b point) int { return value.Compare(a.v, b.v) })
 	out := points[:0]
 	for _, p := range points {

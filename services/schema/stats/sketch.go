@@ -38,7 +38,7 @@ func (s *sketch) add(hash uint64, stretch uint32) {
 	}
 }
 
-func (s *sketch) unite(other sketch) {
+func (s *sketch) mergeSketch(other sketch) {
 	for _, o := range other {
 		if m := s.at(o.hash); m != nil {
 			m.stretches += o.stretches
@@ -46,11 +46,11 @@ func (s *sketch) unite(other sketch) {
 	}
 }
 
-// distinct estimates the number of distinct values in rows rows, of which the fraction seen was
+// estimateDistinct estimates the number of distinct values in rows rows, of which the fraction seen was
 // sampled. Values that were seen only once indicate how many were missed (Haas and Stokes 1998, the
 // first-order jackknife). "Once" means in one stretch, because adjacent rows are correlated
 // (Chaudhuri, Das and Srivastava 2004).
-func (s sketch) distinct(rows, seen float64) float64 {
+func (s sketch) estimateDistinct(rows, seen float64) float64 {
 	if len(s) == 0 {
 		return 0
 	}

@@ -76,17 +76,17 @@ func appendWeight(dst []byte, f float64) []byte {
 func Decode(b []byte) (*Summary, error) {
 	r := &reader{bytereader.New(b)}
 	r.require(r.Byte() == format)
-	s := &Summary{Rows: r.weight(), bytes: r.weight(), seen: r.UpTo(math.MaxInt64)}
+	s := &Summary{Rows: r.readWeight(), bytes: r.readWeight(), seen: r.UpTo(math.MaxInt64)}
 	for range r.UpTo(maxColumns) {
-		c := columnSummary{id: uint32(r.UpTo(math.MaxUint32)), nulls: r.weight(), sketch: r.sketch()}
+		c := columnSummary{id: uint32(r.UpTo(math.MaxUint32)), nulls: r.readWeight(), sketch: r.readSketch()}
 		for range r.UpTo(maxPoints) {
-			c.points = append(c.points, point{r.value(), r.weight(), uint32(r.UpTo(math.MaxUint32))})
+			c.points = append(c.points, point{r.readValue(), r.readWeight(), uint32(r.UpTo(math.MaxUint32))})
 		}
 		s.columns = append(s.columns, c)
 	}
 	for range r.UpTo(maxPrefixes) {
 		p := prefix{catalog.ID(r.UpTo(math.MaxUint32)), int(r.UpTo(maxPrefixes))}
-		s.prefixes = append(s.prefixes, prefixSummary{p, r.sketch()})
+		s.prefixes = append(s.prefixes, prefixSummary{p, r.readSketch()})
 	}
 	if r.End() != nil {
 		return nil, dberr.New(dberr.ProtocolViolation, "statistics have an unknown format")
@@ -105,20 +105,20 @@ func (r *reader) require(ok bool) {
 	}
 }
 
-func (r *reader) weight() float64 {
+func (r *reader) readWeight() float64 {
 	f := math.Float64frombits(r.Uint64())
 	r.require(f == 0 || f > 1e-30 && f < 1e30)
 	return f
 }
 
-func (r *reader) value() value.Value {
+func (r *reader) readValue() value.Value {
 	v, rest, err := value.DecodeValue(r.Rest())
 	r.require(err == nil && !v.IsNull())
 	r.Resume(rest)
 	return v
 }
 
-func (r *reader) sketch() sketch {
+func (r *reader) readSketch() sketch {
 	s := make(sketch, r.UpTo(sketchSize))
 	for i := range s {
 		s[i] = mark{hash: r.Uint32(), stretches: uint32(r.UpTo(math.MaxUint32))}
