@@ -79,9 +79,9 @@ var all, missing = func() (map[string]*Charset, map[string]string) {
 		return 2
 	}, valid: func(b []byte) bool {
 		if b[0] == 0x8e {
-			return within(b[1:], 0xa1, 0xdf)
+			return allInRange(b[1:], 0xa1, 0xdf)
 		}
-		return within(b[1:], 0xa1, 0xfe) && (b[0] == 0x8f || within(b[:1], 0xa1, 0xfe))
+		return allInRange(b[1:], 0xa1, 0xfe) && (b[0] == 0x8f || allInRange(b[:1], 0xa1, 0xfe))
 	}})
 	add(&Charset{name: "SJIS", table: japanese.ShiftJIS, width: func(b []byte) int {
 		if b[0] >= 0xa1 && b[0] <= 0xdf {
@@ -89,7 +89,7 @@ var all, missing = func() (map[string]*Charset, map[string]string) {
 		}
 		return 2
 	}, valid: func(b []byte) bool {
-		return len(b) == 1 || within(b[:1], 0x81, 0xfc) && within(b[1:], 0x40, 0xfc) && b[1] != 0x7f
+		return len(b) == 1 || allInRange(b[:1], 0x81, 0xfc) && allInRange(b[1:], 0x40, 0xfc) && b[1] != 0x7f
 	}}, "mskanji", "shiftjis", "win932", "windows932")
 	add(&Charset{name: "GB18030", table: simplifiedchinese.GB18030, width: func(b []byte) int {
 		if len(b) > 1 && b[1] >= '0' && b[1] <= '9' {
@@ -171,7 +171,7 @@ func (c *Charset) Decode(dst, src []byte, last bool) ([]byte, int, error) {
 		switch {
 		case n > len(rest) && !last:
 			return dst, at, nil
-		case n > len(rest) || c.high && below(rest[:n], 0xa1) || c.valid != nil && !c.valid(rest[:n]):
+		case n > len(rest) || c.high && hasByteBelow(rest[:n], 0xa1) || c.valid != nil && !c.valid(rest[:n]):
 			return dst, at, errInvalid(rest[:min(n, len(rest))], c.name)
 		case c.controls && rest[0] < 0xa0:
 			dst, at = utf8.AppendRune(dst, rune(rest[0])), at+1
@@ -230,7 +230,7 @@ func (c *Charset) Text(b []byte) ([]byte, error) {
 	return text, err
 }
 
-func within(b []byte, least, most byte) bool {
+func allInRange(b []byte, least, most byte) bool {
 	for _, x := range b {
 		if x < least || x > most {
 			return false
@@ -239,7 +239,7 @@ func within(b []byte, least, most byte) bool {
 	return true
 }
 
-func below(b []byte, least byte) bool {
+func hasByteBelow(b []byte, least byte) bool {
 	for _, x := range b {
 		if x < least {
 			return true
@@ -267,7 +267,7 @@ func (c *Charset) Encode(dst []byte, src string) ([]byte, error) {
 		var char [4]byte
 		encoder.Reset()
 		m, read, err := encoder.Transform(char[:], []byte(src[:n]), true)
-		if err != nil || read != n || c.high && below(char[:m], 0xa1) {
+		if err != nil || read != n || c.high && hasByteBelow(char[:m], 0xa1) {
 			return dst, errNoEquivalent([]byte(src[:n]), UTF8.name, c.name)
 		}
 		dst, src = append(dst, char[:m]...), src[n:]
@@ -289,16 +289,16 @@ func (c *Charset) EncodeAll(dst []byte, src string) []byte {
 }
 
 func errInvalid(b []byte, in string) error {
-	return dberr.New(dberr.CharacterNotInRepertoire, "invalid byte sequence for encoding \"%s\": %s", in, hex(b))
+	return dberr.New(dberr.CharacterNotInRepertoire, "invalid byte sequence for encoding \"%s\": %s", in, formatHexBytes(b))
 }
 
 func errNoEquivalent(char []byte, from, to string) error {
 	return dberr.New(dberr.UntranslatableCharacter,
-		"character with byte sequence %s in encoding \"%s\" has no equivalent in encoding \"%s\"", hex(char), from, to)
+		"character with byte sequence %s in encoding \"%s\" has no equivalent in encoding \"%s\"", formatHexBytes(char), from, to)
 }
 
-// hex formats bytes as PostgreSQL's error messages do, for example 0xe2 0x82.
-func hex(b []byte) string {
+// formatHexBytes formats bytes as PostgreSQL's error messages do, for example 0xe2 0x82.
+func formatHexBytes(b []byte) string {
 	const digits = "0123456789abcdef"
 	var s strings.Builder
 	for i, c := range b {
