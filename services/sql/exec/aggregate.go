@@ -42,8 +42,8 @@ type aggCall struct {
 	partial int // number of columns in the partial state
 }
 
-// measure returns the size of a state that grows, and 0 for all others.
-func (c *aggCall) measure(state expr.Aggregate) int {
+// stateSize returns the size of a state that grows, and 0 for all others.
+func (c *aggCall) stateSize(state expr.Aggregate) int {
 	if c.grows {
 		return state.Size()
 	}
@@ -128,7 +128,7 @@ var _ Operator = (*Aggregate)(nil)
 // Next fills b with the next groups.
 func (a *Aggregate) Next(ctx context.Context, b *value.Batch) error {
 	if !a.done {
-		if err := a.read(ctx); err != nil {
+		if err := a.readInput(ctx); err != nil {
 			return err
 		}
 		a.done = true
@@ -150,7 +150,7 @@ func (a *Aggregate) Next(ctx context.Context, b *value.Batch) error {
 	return nil
 }
 
-func (a *Aggregate) read(ctx context.Context) error {
+func (a *Aggregate) readInput(ctx context.Context) error {
 	a.groups = newTable(a.keyTypes)
 	if len(a.groupBy) == 0 {
 		none := value.Batch{N: 1}
@@ -172,14 +172,14 @@ func (a *Aggregate) read(ctx context.Context) error {
 		if a.in.N == 0 {
 			continue
 		}
-		if err := a.add(); err != nil {
+		if err := a.addBatch(); err != nil {
 			return err
 		}
 	}
 }
 
-// add aggregates the rows of a.in.
-func (a *Aggregate) add() error {
+// addBatch aggregates the rows of a.in.
+func (a *Aggregate) addBatch() error {
 	grouped := len(a.groupBy) > 0
 	if grouped {
 		if err := evalAll(a.C, a.groupBy, a.keyTypes, &a.in, &a.keys); err != nil {
@@ -212,11 +212,11 @@ func (a *Aggregate) add() error {
 				}
 				for _, g := range groups {
 					state := a.states[g*len(a.calls)+i]
-					before := c.measure(state)
+					before := c.stateSize(state)
 					if err := state.Merge(a.args); err != nil {
 						return err
 					}
-					kept += c.measure(state) - before
+					kept += c.stateSize(state) - before
 				}
 				continue
 			}
@@ -230,7 +230,7 @@ func (a *Aggregate) add() error {
 				}
 			}
 			for j := range c.inputs {
-				v, err := c.inputs[j].at(a.C, &a.in, row)
+				v, err := c.inputs[j].evalRow(a.C, &a.in, row)
 				if err != nil {
 					return err
 				}
@@ -241,25 +241,25 @@ func (a *Aggregate) add() error {
 			}
 			for _, g := range groups {
 				state := a.states[g*len(a.calls)+i]
-				before := c.measure(state)
+				before := c.stateSize(state)
 				if err := state.Add(a.C, a.args); err != nil {
 					return err
 				}
-				kept += c.measure(state) - before
+				kept += c.stateSize(state) - before
 			}
 		}
 		if kept > BatchBytes || a.Sets != nil { // charge early: a few rows can exhaust the budget
-			if err := a.charge(kept); err != nil {
+			if err := a.chargeMemory(kept); err != nil {
 				return err
 			}
 			kept = 0
 		}
 	}
-	return a.charge(kept)
+	return a.chargeMemory(kept)
 }
 
-// charge charges the budget for new groups and for kept more bytes retained by their states.
-func (a *Aggregate) charge(kept int) error {
+// chargeMemory charges the budget for new groups and for kept more bytes retained by their states.
+func (a *Aggregate) chargeMemory(kept int) error {
 	size := a.groups.bytes() + len(a.states)*stateBytes
 	d := size - a.tables + kept
 	a.tables = size

@@ -58,16 +58,16 @@ func Types(cs []Compiled) []value.Type {
 	return ts
 }
 
-// at returns the value of c in one row of b.
-func (c *Compiled) at(x *expr.Ctx, b *value.Batch, row int) (value.Value, error) {
+// evalRow returns the value of c in one row of b.
+func (c *Compiled) evalRow(x *expr.Ctx, b *value.Batch, row int) (value.Value, error) {
 	if c.Column >= 0 {
 		return b.Cols[c.Column].At(row), nil
 	}
 	return c.Eval(x, b, row)
 }
 
-// fill appends the value of c in every row of b to v.
-func (c *Compiled) fill(x *expr.Ctx, b *value.Batch, v *value.Vec) error {
+// evalBatch appends the value of c in every row of b to v.
+func (c *Compiled) evalBatch(x *expr.Ctx, b *value.Batch, v *value.Vec) error {
 	if c.Column >= 0 {
 		v.AppendVec(&b.Cols[c.Column])
 		return nil
@@ -96,7 +96,7 @@ func (c *Compiled) fill(x *expr.Ctx, b *value.Batch, v *value.Vec) error {
 func evalAll(x *expr.Ctx, cs []Compiled, types []value.Type, in, dst *value.Batch) error {
 	dst.Reset(types)
 	for i := range cs {
-		if err := cs[i].fill(x, in, &dst.Cols[i]); err != nil {
+		if err := cs[i].evalBatch(x, in, &dst.Cols[i]); err != nil {
 			return err
 		}
 	}
@@ -135,7 +135,7 @@ func keyTypes(keys []Key) []value.Type {
 func evalKeys(x *expr.Ctx, keys []Key, types []value.Type, in, dst *value.Batch) error {
 	dst.Reset(types)
 	for i := range keys {
-		if err := keys[i].fill(x, in, &dst.Cols[i]); err != nil {
+		if err := keys[i].evalBatch(x, in, &dst.Cols[i]); err != nil {
 			return err
 		}
 	}

@@ -21,8 +21,8 @@ func (f *frame) len() int {
 	return n
 }
 
-// at returns the partition index of the frame's nth row, counting from 0.
-func (f *frame) at(n int) int {
+// nthRow returns the partition index of the frame's nth row, counting from 0.
+func (f *frame) nthRow(n int) int {
 	if n < f.gapFrom-f.from {
 		return f.from + n
 	}
@@ -53,16 +53,16 @@ type frameBound struct {
 	from, to    int
 }
 
-func (w *Window) frames(c *windowCall) (*frames, error) {
+func (w *Window) newFrames(c *windowCall) (*frames, error) {
 	f := &frames{w: w, c: c}
 	var err error
-	if f.start, err = w.bound(&c.start, false); err == nil {
-		f.end, err = w.bound(&c.end, true)
+	if f.start, err = w.evalBound(&c.start, false); err == nil {
+		f.end, err = w.evalBound(&c.end, true)
 	}
 	return f, err
 }
 
-func (w *Window) bound(b *windowBound, isEnd bool) (frameBound, error) {
+func (w *Window) evalBound(b *windowBound, isEnd bool) (frameBound, error) {
 	which := "starting"
 	if isEnd {
 		which = "ending"
@@ -71,7 +71,7 @@ func (w *Window) bound(b *windowBound, isEnd bool) (frameBound, error) {
 	if b.offset == nil {
 		return f, nil
 	}
-	v, err := b.offset.at(w.C, &w.rows, 0)
+	v, err := b.offset.evalRow(w.C, &w.rows, 0)
 	if err != nil {
 		return f, err
 	}
@@ -85,7 +85,7 @@ func (w *Window) bound(b *windowBound, isEnd bool) (frameBound, error) {
 		f.offset = int(min(v.Int(), int64(w.rows.N)))
 		return f, nil
 	}
-	negative, err := b.negative.at(w.C, &w.rows, 0)
+	negative, err := b.negative.evalRow(w.C, &w.rows, 0)
 	if err != nil {
 		return f, err
 	}
@@ -95,7 +95,7 @@ func (w *Window) bound(b *windowBound, isEnd bool) (frameBound, error) {
 	f.keys.Reset(b.key.Type)
 	f.edges.Reset(b.edge.Type)
 	for i := range w.rows.N {
-		k, err := b.key.at(w.C, &w.rows, i)
+		k, err := b.key.evalRow(w.C, &w.rows, i)
 		if err != nil {
 			return f, err
 		}
@@ -121,7 +121,7 @@ func (w *Window) bound(b *windowBound, isEnd bool) (frameBound, error) {
 // rangeEdge returns the sort key of a row plus or minus the offset of a RANGE bound. If an
 // integer overflows, the edge is NULL, which means that it lies beyond all rows.
 func (w *Window) rangeEdge(b *windowBound, key value.Value, row int, isEnd bool) (value.Value, error) {
-	edge, err := b.edge.at(w.C, &w.rows, row)
+	edge, err := b.edge.evalRow(w.C, &w.rows, row)
 	kind, descending := b.edge.Type.Kind, w.order[0].Desc
 	switch overflows := err != nil && dberr.CodeOf(err) == dberr.NumericValueOutOfRange; {
 	case overflows && kind == value.Int8:
@@ -157,9 +157,9 @@ func infinity(kind value.Kind, positive bool) value.Value {
 	return value.NewFloat(kind, math.Inf(sign))
 }
 
-// of returns the frame of row i.
-func (f *frames) of(i int) frame {
-	from, to := f.edge(&f.start, i, 0), f.edge(&f.end, i, 1)
+// frameOfRow returns the frame of row i.
+func (f *frames) frameOfRow(i int) frame {
+	from, to := f.findEdge(&f.start, i, 0), f.findEdge(&f.end, i, 1)
 	to = max(from, to)
 	x := frame{from: from, gapFrom: to, keep: -1, gapTo: to, to: to}
 	var a, b int
@@ -178,8 +178,8 @@ func (f *frames) of(i int) frame {
 	return x
 }
 
-// edge returns the start of row i's frame if after is 0, or its exclusive end if after is 1.
-func (f *frames) edge(b *frameBound, i, after int) int {
+// findEdge returns the start of row i's frame if after is 0, or its exclusive end if after is 1.
+func (f *frames) findEdge(b *frameBound, i, after int) int {
 	n, mode := f.w.rows.N, f.c.Frame.Mode
 	group := func(g int) int {
 		return int(f.w.groups[min(max(g+after, 0), len(f.w.groups)-1)])

@@ -125,7 +125,7 @@ func (w *Window) fillGaps(ctx context.Context) error {
 	if ctx.Err() != nil {
 		return context.Cause(ctx)
 	}
-	return w.charge()
+	return w.chargePartition()
 }
 
 // computeGapCall computes one call of a window that fills gaps.
@@ -145,7 +145,7 @@ func (w *Window) computeGapCall(_ context.Context, c *windowCall, out *value.Vec
 // carryForward computes locf(value, prev, treat_null_as_missing). It evaluates prev only if the
 // partition begins with a missing value.
 func (w *Window) carryForward(c *windowCall, out *value.Vec) error {
-	skipNulls, err := c.args[2].at(w.C, &w.rows, 0)
+	skipNulls, err := c.args[2].evalRow(w.C, &w.rows, 0)
 	if err != nil {
 		return err
 	}
@@ -153,13 +153,13 @@ func (w *Window) carryForward(c *windowCall, out *value.Vec) error {
 	for i, missing := range w.gaps.added {
 		var v value.Value
 		if !missing {
-			if v, err = c.args[0].at(w.C, &w.rows, i); err != nil {
+			if v, err = c.args[0].evalRow(w.C, &w.rows, i); err != nil {
 				return err
 			}
 			missing = v.IsNull() && skipNulls.IsTrue()
 		}
 		if missing && i == 0 {
-			if v, err = c.args[1].at(w.C, &w.rows, i); err != nil {
+			if v, err = c.args[1].evalRow(w.C, &w.rows, i); err != nil {
 				return err
 			}
 		}
@@ -194,7 +194,7 @@ func (w *Window) interpolate(c *windowCall, out *value.Vec) (err error) {
 			after, err = w.outerSample(c, 2)
 		} else {
 			after.at = buckets.At(to)
-			after.v, err = c.args[0].at(w.C, &w.rows, to)
+			after.v, err = c.args[0].evalRow(w.C, &w.rows, to)
 		}
 		if err != nil {
 			return err
@@ -216,7 +216,7 @@ func (w *Window) interpolate(c *windowCall, out *value.Vec) (err error) {
 
 // outerSample evaluates the argument prev or next of interpolate, which is NULL or a record (time, value).
 func (w *Window) outerSample(c *windowCall, arg int) (sample, error) {
-	r, err := c.args[arg].at(w.C, &w.rows, 0)
+	r, err := c.args[arg].evalRow(w.C, &w.rows, 0)
 	if err != nil || r.IsNull() {
 		return sample{}, err
 	}

@@ -93,9 +93,9 @@ func (j *HashJoin) Next(ctx context.Context, b *value.Batch) error {
 			return io.EOF
 		}
 		if j.leftDone {
-			return j.finish(b)
+			return j.emitUnmatched(b)
 		}
-		full, err := j.probe(b)
+		full, err := j.probeTable(b)
 		if err != nil {
 			return err
 		}
@@ -111,14 +111,14 @@ func (j *HashJoin) Next(ctx context.Context, b *value.Batch) error {
 // Build reads Right into the hash table and returns the number of rows and bytes retained. Calling
 // it is optional, because Next builds the table when it first needs it.
 func (j *HashJoin) Build(ctx context.Context) (rows, bytes int, err error) {
-	if err := j.build(ctx); err != nil {
+	if err := j.buildTable(ctx); err != nil {
 		return 0, 0, err
 	}
 	j.built, j.chain = true, -2
 	return j.rows.N, j.charged, nil
 }
 
-func (j *HashJoin) build(ctx context.Context) error {
+func (j *HashJoin) buildTable(ctx context.Context) error {
 	types := Types(j.RightKeys)
 	j.keys = newTable(types)
 	j.rows.Reset(j.RightTypes)
@@ -176,11 +176,11 @@ func (j *HashJoin) build(ctx context.Context) error {
 	return nil
 }
 
-// probe joins rows of j.left until the output is full or the batch is used up.
-func (j *HashJoin) probe(b *value.Batch) (full bool, err error) {
+// probeTable joins rows of j.left until the output is full or the batch is used up.
+func (j *HashJoin) probeTable(b *value.Batch) (full bool, err error) {
 	o := &j.out
-	o.begin(&j.left, &j.rows)
-	for j.leftRow < j.left.N && !o.full() {
+	o.startBatch(&j.left, &j.rows)
+	for j.leftRow < j.left.N && !o.isFull() {
 		if j.chain == -2 {
 			null := anyNull(&j.leftKeys, j.leftRow)
 			j.chain, j.hit = -1, j.NotIn && (j.nulls || null && j.rows.N > 0)
@@ -191,12 +191,12 @@ func (j *HashJoin) probe(b *value.Batch) (full bool, err error) {
 			}
 		}
 		stop := false
-		for j.chain >= 0 && !o.full() && !stop {
+		for j.chain >= 0 && !o.isFull() && !stop {
 			r := j.chain
 			j.chain = j.next[r]
 			ok := true
 			if j.On != nil {
-				if ok, err = o.test(j.C, j.On, &j.left, j.leftRow, &j.rows, int(r)); err != nil {
+				if ok, err = o.evalCondition(j.C, j.On, &j.left, j.leftRow, &j.rows, int(r)); err != nil {
 					return false, err
 				}
 			}
@@ -214,16 +214,16 @@ func (j *HashJoin) probe(b *value.Batch) (full bool, err error) {
 			case SemiJoin, AntiJoin:
 				stop = true
 			case FirstJoin:
-				o.add(int32(j.leftRow), r)
+				o.addPair(int32(j.leftRow), r)
 				stop = true
 			default:
-				o.add(int32(j.leftRow), r)
+				o.addPair(int32(j.leftRow), r)
 			}
 		}
 		if j.chain >= 0 && !stop {
 			break // the output filled up before the end of the chain
 		}
-		o.end(j.Kind, j.hit, int32(j.leftRow))
+		o.finishLeftRow(j.Kind, j.hit, int32(j.leftRow))
 		j.leftRow++
 		j.chain = -2
 	}
@@ -231,14 +231,14 @@ func (j *HashJoin) probe(b *value.Batch) (full bool, err error) {
 	return j.leftRow < j.left.N || b.N >= BatchRows/2 || b.N > 0, nil
 }
 
-// finish yields the unmatched right rows.
-func (j *HashJoin) finish(b *value.Batch) error {
+// emitUnmatched yields the unmatched right rows.
+func (j *HashJoin) emitUnmatched(b *value.Batch) error {
 	o := &j.out
-	o.begin(&j.rows)
+	o.startBatch(&j.rows)
 	if j.matched != nil {
-		for ; j.nextUnmatched < j.rows.N && !o.full(); j.nextUnmatched++ {
+		for ; j.nextUnmatched < j.rows.N && !o.isFull(); j.nextUnmatched++ {
 			if j.matched[j.nextUnmatched>>6]&(1<<(j.nextUnmatched&63)) == 0 {
-				o.add(-1, int32(j.nextUnmatched))
+				o.addPair(-1, int32(j.nextUnmatched))
 			}
 		}
 	}
@@ -273,32 +273,32 @@ func (o *joinOutput) init(k JoinKind, lt, rt []value.Type) {
 	o.types = append(append([]value.Type{}, lt...), rt...)
 }
 
-// begin starts a new output batch, sized for rows from the given sides.
-func (o *joinOutput) begin(sides ...*value.Batch) {
+// startBatch starts a new output batch, sized for rows from the given sides.
+func (o *joinOutput) startBatch(sides ...*value.Batch) {
 	o.l, o.r = o.l[:0], o.r[:0]
 	o.most = batchRows(sides...)
 }
 
-func (o *joinOutput) full() bool     { return len(o.l) >= o.most }
-func (o *joinOutput) add(l, r int32) { o.l, o.r = append(o.l, l), append(o.r, r) }
+func (o *joinOutput) isFull() bool       { return len(o.l) >= o.most }
+func (o *joinOutput) addPair(l, r int32) { o.l, o.r = append(o.l, l), append(o.r, r) }
 
-// end finishes left row l. It adds the row that an outer, semi or anti join yields in addition to
+// finishLeftRow finishes left row l. It adds the row that an outer, semi or anti join yields in addition to
 // the matches.
-func (o *joinOutput) end(k JoinKind, hit bool, l int32) {
+func (o *joinOutput) finishLeftRow(k JoinKind, hit bool, l int32) {
 	switch k {
 	case LeftJoin, FullJoin, AntiJoin:
 		if !hit {
-			o.add(l, -1)
+			o.addPair(l, -1)
 		}
 	case SemiJoin:
 		if hit {
-			o.add(l, -1)
+			o.addPair(l, -1)
 		}
 	}
 }
 
-// test evaluates the condition over one pair.
-func (o *joinOutput) test(c *expr.Ctx, on *Compiled, l *value.Batch, i int, r *value.Batch, j int) (bool, error) {
+// evalCondition evaluates the condition over one pair.
+func (o *joinOutput) evalCondition(c *expr.Ctx, on *Compiled, l *value.Batch, i int, r *value.Batch, j int) (bool, error) {
 	if on.Const {
 		v, err := on.Eval(c, nil, 0)
 		return v.IsTrue(), err

@@ -30,7 +30,7 @@ func (l *Limit) Next(ctx context.Context, b *value.Batch) error {
 			if err := l.Input.Next(ctx, b); err != nil {
 				return err
 			}
-			l.count(b)
+			l.applyCount(b)
 			return nil
 		}
 		if err := l.Input.Next(ctx, &l.in); err != nil {
@@ -45,12 +45,12 @@ func (l *Limit) Next(ctx context.Context, b *value.Batch) error {
 		b.Reset(l.ts)
 		b.AppendRange(&l.in, int(l.Offset), l.in.N)
 		l.Offset = 0
-		l.count(b)
+		l.applyCount(b)
 		return nil
 	}
 }
 
-func (l *Limit) count(b *value.Batch) {
+func (l *Limit) applyCount(b *value.Batch) {
 	if l.Count < 0 {
 		return
 	}

@@ -33,7 +33,7 @@ var _ Operator = (*Merge)(nil)
 // Next fills b with the next rows in order.
 func (m *Merge) Next(ctx context.Context, b *value.Batch) error {
 	if !m.begun {
-		if err := m.begin(ctx); err != nil {
+		if err := m.initHeap(ctx); err != nil {
 			return err
 		}
 	}
@@ -48,7 +48,7 @@ func (m *Merge) Next(ctx context.Context, b *value.Batch) error {
 		bytes += h.size
 		h.row++
 		if h.row == h.in.N {
-			ok, err := m.fill(ctx, h)
+			ok, err := m.readBatch(ctx, h)
 			if err != nil {
 				return err
 			}
@@ -63,11 +63,11 @@ func (m *Merge) Next(ctx context.Context, b *value.Batch) error {
 	return nil
 }
 
-func (m *Merge) begin(ctx context.Context) error {
+func (m *Merge) initHeap(ctx context.Context) error {
 	m.begun = true
 	for i, in := range m.Inputs {
 		h := &mergeHead{input: in, number: i}
-		ok, err := m.fill(ctx, h)
+		ok, err := m.readBatch(ctx, h)
 		if err != nil {
 			return err
 		}
@@ -82,8 +82,8 @@ func (m *Merge) begin(ctx context.Context) error {
 	return nil
 }
 
-// fill reads the next non-empty batch of h. It returns false at the end of the input.
-func (m *Merge) fill(ctx context.Context, h *mergeHead) (bool, error) {
+// readBatch reads the next non-empty batch of h. It returns false at the end of the input.
+func (m *Merge) readBatch(ctx context.Context, h *mergeHead) (bool, error) {
 	for {
 		err := h.input.Next(ctx, &h.in)
 		if err == io.EOF {

@@ -65,9 +65,9 @@ func (j *NestedLoop) Next(ctx context.Context, b *value.Batch) error {
 			j.leftRow = 0
 		}
 		if j.outerDone {
-			return j.finish(ctx, b)
+			return j.emitUnmatched(ctx, b)
 		}
-		if err := j.step(ctx, b); err != nil {
+		if err := j.joinOuterRow(ctx, b); err != nil {
 			return err
 		}
 		if b.N > 0 {
@@ -79,9 +79,9 @@ func (j *NestedLoop) Next(ctx context.Context, b *value.Batch) error {
 	}
 }
 
-// step joins the current outer row with its next inner rows, producing at most one batch. It
+// joinOuterRow joins the current outer row with its next inner rows, producing at most one batch. It
 // advances to the next outer row when the current one is done.
-func (j *NestedLoop) step(ctx context.Context, b *value.Batch) error {
+func (j *NestedLoop) joinOuterRow(ctx context.Context, b *value.Batch) error {
 	o := &j.out
 	if j.inner == nil {
 		op, err := j.Inner.Open(ctx, &j.outer, j.leftRow)
@@ -97,8 +97,8 @@ func (j *NestedLoop) step(ctx context.Context, b *value.Batch) error {
 		j.rightRow = 0
 		err := j.inner.Next(ctx, &j.right)
 		if err == io.EOF {
-			o.begin(&j.left)
-			o.end(j.Kind, j.hit, int32(j.leftRow))
+			o.startBatch(&j.left)
+			o.finishLeftRow(j.Kind, j.hit, int32(j.leftRow))
 			o.flush(b, &j.left, j.emptyRight())
 			j.closeRow()
 			return nil
@@ -107,13 +107,13 @@ func (j *NestedLoop) step(ctx context.Context, b *value.Batch) error {
 			return err
 		}
 	}
-	o.begin(&j.right)
+	o.startBatch(&j.right)
 	o.most = min(o.most, repeatsPerBatch(&j.left, j.leftRow))
-	for ; j.rightRow < j.right.N && !o.full(); j.rightRow++ {
+	for ; j.rightRow < j.right.N && !o.isFull(); j.rightRow++ {
 		ok := true
 		if j.On != nil {
 			var err error
-			if ok, err = o.test(j.C, j.On, &j.left, j.leftRow, &j.right, j.rightRow); err != nil {
+			if ok, err = o.evalCondition(j.C, j.On, &j.left, j.leftRow, &j.right, j.rightRow); err != nil {
 				return err
 			}
 		}
@@ -125,12 +125,12 @@ func (j *NestedLoop) step(ctx context.Context, b *value.Batch) error {
 			j.markMatched(j.rightBase + j.rightRow)
 		}
 		if o.leftOnly {
-			o.end(j.Kind, true, int32(j.leftRow))
+			o.finishLeftRow(j.Kind, true, int32(j.leftRow))
 			o.flush(b, &j.left, j.emptyRight())
 			j.closeRow()
 			return nil
 		}
-		o.add(int32(j.leftRow), int32(j.rightRow))
+		o.addPair(int32(j.leftRow), int32(j.rightRow))
 		if j.Kind == FirstJoin {
 			o.flush(b, &j.left, &j.right)
 			j.closeRow()
@@ -160,8 +160,8 @@ func (j *NestedLoop) markMatched(r int) {
 	j.matched[r>>6] |= 1 << (r & 63)
 }
 
-// finish yields the unmatched inner rows.
-func (j *NestedLoop) finish(ctx context.Context, b *value.Batch) error {
+// emitUnmatched yields the unmatched inner rows.
+func (j *NestedLoop) emitUnmatched(ctx context.Context, b *value.Batch) error {
 	if j.Kind != RightJoin && j.Kind != FullJoin {
 		b.Truncate(0)
 		return io.EOF
@@ -181,11 +181,11 @@ func (j *NestedLoop) finish(ctx context.Context, b *value.Batch) error {
 			b.Truncate(0)
 			return err
 		}
-		o.begin(&j.right)
+		o.startBatch(&j.right)
 		for i := range j.right.N {
 			r := j.restBase + i
 			if w := r >> 6; w >= len(j.matched) || j.matched[w]&(1<<(r&63)) == 0 {
-				o.add(-1, int32(i))
+				o.addPair(-1, int32(i))
 			}
 		}
 		j.restBase += j.right.N
@@ -218,7 +218,7 @@ func (r *Replay) Open(ctx context.Context, _ *value.Batch, _ int) (Operator, err
 }
 
 // Load reads Input to its end, if that has not happened yet.
-func (r *Replay) Load(ctx context.Context) error { return r.load(ctx, math.MaxInt) }
+func (r *Replay) Load(ctx context.Context) error { return r.loadBatches(ctx, math.MaxInt) }
 
 // Follow returns a reader positioned at the first row that loads Input only on demand.
 func (r *Replay) Follow() Operator { return &replayReader{r: r} }
@@ -227,8 +227,8 @@ func (r *Replay) Follow() Operator { return &replayReader{r: r} }
 // It dominates when batches have few rows.
 const batchOverhead = int(unsafe.Sizeof(value.Vec{}))
 
-// load reads Input until n batches are kept, or to its end.
-func (r *Replay) load(ctx context.Context, n int) error {
+// loadBatches reads Input until n batches are kept, or to its end.
+func (r *Replay) loadBatches(ctx context.Context, n int) error {
 	for !r.read && len(r.batches) < n {
 		if err := ctx.Err(); err != nil { // If Input reads only other Replays, nothing else notices a cancellation.
 			return err
@@ -270,7 +270,7 @@ type replayReader struct {
 // Next fills b with a copy of the next stored batch, because consumers may take columns out of the
 // batches they receive.
 func (p *replayReader) Next(ctx context.Context, b *value.Batch) error {
-	if err := p.r.load(ctx, p.at+1); err != nil {
+	if err := p.r.loadBatches(ctx, p.at+1); err != nil {
 		return err
 	}
 	if p.at == len(p.r.batches) {

@@ -59,12 +59,12 @@ func (p *Project) Next(ctx context.Context, b *value.Batch) error {
 		}
 	}
 	b.Reset(p.Types)
-	n := p.compute(b)
+	n := p.computeColumns(b)
 	if n == 0 && p.err != nil {
 		return p.err
 	}
 	if n == p.in.N {
-		p.move(b)
+		p.moveColumns(b)
 	} else {
 		for i := range p.Exprs {
 			if c := p.Exprs[i].Column; c >= 0 {
@@ -77,10 +77,10 @@ func (p *Project) Next(ctx context.Context, b *value.Batch) error {
 	return nil
 }
 
-// compute evaluates the expressions that are not plain column references, for as many rows from
+// computeColumns evaluates the expressions that are not plain column references, for as many rows from
 // p.at as fit in a batch, and returns the row count. If the next row failed, its error is left in
 // p.err.
-func (p *Project) compute(b *value.Batch) int {
+func (p *Project) computeColumns(b *value.Batch) int {
 	n, bytes := p.in.N-p.at, 0
 	failed := -1 // the row that caused p.err
 	for i := range p.Exprs {
@@ -114,8 +114,8 @@ func (p *Project) compute(b *value.Batch) int {
 	return n
 }
 
-// move transfers the plain column references from the input to b, for all rows.
-func (p *Project) move(b *value.Batch) {
+// moveColumns transfers the plain column references from the input to b, for all rows.
+func (p *Project) moveColumns(b *value.Batch) {
 	for i := range p.Exprs {
 		if c := p.Exprs[i].Column; c >= 0 && !p.takes[i] {
 			b.Cols[i].AppendVec(&p.in.Cols[c])

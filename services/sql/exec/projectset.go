@@ -84,10 +84,10 @@ func (p *ProjectSet) Next(ctx context.Context, b *value.Batch) error {
 		}
 		more := false
 		if !p.begun {
-			p.err = p.begin()
+			p.err = p.startCalls()
 		}
 		if p.err == nil {
-			more, p.err = p.step()
+			more, p.err = p.advanceCalls()
 		}
 		if p.err != nil && b.N > 0 {
 			return nil
@@ -119,7 +119,7 @@ func (p *ProjectSet) appendRow(b *value.Batch) {
 	b.N++
 }
 
-func (p *ProjectSet) begin() error {
+func (p *ProjectSet) startCalls() error {
 	for i := range p.Calls {
 		rows, err := p.Calls[i].Start(p.C, &p.in, p.row)
 		if err != nil {
@@ -131,8 +131,8 @@ func (p *ProjectSet) begin() error {
 	return nil
 }
 
-// step stores the next row of each call in vals. It returns false if all calls are exhausted.
-func (p *ProjectSet) step() (bool, error) {
+// advanceCalls stores the next row of each call in vals. It returns false if all calls are exhausted.
+func (p *ProjectSet) advanceCalls() (bool, error) {
 	any := false
 	at := len(p.InputTypes)
 	for i := range p.Calls {

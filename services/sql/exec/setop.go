@@ -60,7 +60,7 @@ func (s *SetOp) Next(ctx context.Context, b *value.Batch) error {
 			for i := range s.in.N {
 				s.counts[s.keyNumber(i)]++
 			}
-			if err := s.charge(); err != nil {
+			if err := s.chargeMemory(); err != nil {
 				return err
 			}
 		}
@@ -77,7 +77,7 @@ func (s *SetOp) Next(ctx context.Context, b *value.Batch) error {
 				s.sel = append(s.sel, int32(i))
 			}
 		}
-		if err := s.charge(); err != nil {
+		if err := s.chargeMemory(); err != nil {
 			return err
 		}
 		if len(s.sel) > 0 {
@@ -116,7 +116,7 @@ func (s *SetOp) keyNumber(row int) int {
 	return k
 }
 
-func (s *SetOp) charge() error {
+func (s *SetOp) chargeMemory() error {
 	n := s.keys.bytes() + 4*len(s.counts)
 	d := n - s.charged
 	s.charged = n

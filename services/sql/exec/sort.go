@@ -33,7 +33,7 @@ var _ Operator = (*Sort)(nil)
 // Next fills b with the next rows in order.
 func (s *Sort) Next(ctx context.Context, b *value.Batch) error {
 	if !s.sorted {
-		if err := s.read(ctx); err != nil {
+		if err := s.readInput(ctx); err != nil {
 			return err
 		}
 	}
@@ -54,7 +54,7 @@ func (s *Sort) Next(ctx context.Context, b *value.Batch) error {
 // the excess.
 const slack = 4 * BatchRows
 
-func (s *Sort) read(ctx context.Context) error {
+func (s *Sort) readInput(ctx context.Context) error {
 	s.keyTypes = keyTypes(s.Keys)
 	s.keys.Reset(s.keyTypes)
 	first := true
@@ -93,30 +93,30 @@ func (s *Sort) read(ctx context.Context) error {
 			s.rows.AppendRange(&in, 0, in.N)
 			s.keys.AppendRange(&inKeys, 0, in.N)
 		}
-		if err := s.charge(); err != nil {
+		if err := s.chargeMemory(); err != nil {
 			return err
 		}
 		if s.Limit > 0 && s.Limit < 1<<24 && int64(s.rows.N) > 2*s.Limit+slack {
 			s.keepFirst()
 			bound = true
-			if err := s.charge(); err != nil {
+			if err := s.chargeMemory(); err != nil {
 				return err
 			}
 		}
 	}
-	s.sort()
+	s.sortRows()
 	s.sorted = true
 	return nil
 }
 
-func (s *Sort) charge() error {
+func (s *Sort) chargeMemory() error {
 	n := s.rows.Bytes() + s.keys.Bytes() + 8*s.rows.N
 	d := n - s.charged
 	s.charged = n
 	return s.Memory.Use(d, "sort")
 }
 
-func (s *Sort) sort() {
+func (s *Sort) sortRows() {
 	s.order = slices.Grow(s.order[:0], s.rows.N)
 	for i := range s.rows.N {
 		s.order = append(s.order, int32(i))
@@ -131,7 +131,7 @@ func (s *Sort) sort() {
 
 // keepFirst sorts the buffered rows and discards all except the first Limit.
 func (s *Sort) keepFirst() {
-	s.sort()
+	s.sortRows()
 	var rows, keys value.Batch
 	rows.Reset(s.types)
 	rows.Gather(&s.rows, s.order)

@@ -27,7 +27,7 @@ func (t *table) bytes() int { return t.keys.Bytes() + 8*len(t.hashes) + 4*len(t.
 // add returns the number of row's key, and whether it is new.
 func (t *table) add(keys *value.Batch, row int) (n int, fresh bool) {
 	h := hashRow(keys, row)
-	i := t.probe(keys, row, h)
+	i := t.findSlot(keys, row, h)
 	if s := t.slots[i]; s != 0 {
 		return int(s - 1), false
 	}
@@ -43,11 +43,11 @@ func (t *table) add(keys *value.Batch, row int) (n int, fresh bool) {
 
 // find returns the number of row's key, -1 if it is not there.
 func (t *table) find(keys *value.Batch, row int) int {
-	return int(t.slots[t.probe(keys, row, hashRow(keys, row))]) - 1
+	return int(t.slots[t.findSlot(keys, row, hashRow(keys, row))]) - 1
 }
 
-// probe returns the slot that holds row's key, or the free one where it goes.
-func (t *table) probe(keys *value.Batch, row int, h uint64) int {
+// findSlot returns the slot that holds row's key, or the free one where it goes.
+func (t *table) findSlot(keys *value.Batch, row int, h uint64) int {
 	mask := uint64(len(t.slots) - 1)
 	for i := h & mask; ; i = (i + 1) & mask {
 		s := t.slots[i]
@@ -77,13 +77,13 @@ func hashRow(b *value.Batch, row int) uint64 {
 		v := &b.Cols[c]
 		switch {
 		case v.IsNull(row):
-			h = mix(h, 0x51)
+			h = mixHash(h, 0x51)
 		default:
 			switch v.Type.Kind {
 			case value.Int2, value.Int4, value.Int8, value.Date, value.Timestamp, value.Timestamptz, value.Time, value.Bool, value.OID:
-				h = mix(h, uint64(v.Fixed()[row]))
+				h = mixHash(h, uint64(v.Fixed()[row]))
 			default:
-				h = mix(h, value.Hash(hashSeed, v.At(row)))
+				h = mixHash(h, value.Hash(hashSeed, v.At(row)))
 			}
 		}
 	}
@@ -92,7 +92,7 @@ func hashRow(b *value.Batch, row int) uint64 {
 	return h ^ h>>32
 }
 
-func mix(h, x uint64) uint64 {
+func mixHash(h, x uint64) uint64 {
 	hi, lo := bits.Mul64(h^x, 0xff51afd7ed558ccd)
 	return hi ^ lo ^ bits.RotateLeft64(x, 32)
 }

@@ -16,7 +16,7 @@ func TestSerialKeysLieNearTheirSlots(t *testing.T) {
 	}
 	steps := 0
 	for i, h := range table.hashes {
-		steps += (table.probe(keys, i, h) - int(h)) & (len(table.slots) - 1)
+		steps += (table.findSlot(keys, i, h) - int(h)) & (len(table.slots) - 1)
 	}
 	if steps > 3*rows {
 		t.Errorf("%d keys are found in %d steps, want at most 3 each", rows, steps)

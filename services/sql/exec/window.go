@@ -138,7 +138,7 @@ var _ Operator = (*Window)(nil)
 // Next fills b with the next rows.
 func (w *Window) Next(ctx context.Context, b *value.Batch) error {
 	if w.at == w.rows.N {
-		if err := w.read(ctx); err != nil {
+		if err := w.readPartition(ctx); err != nil {
 			b.Reset(w.types)
 			return err
 		}
@@ -150,12 +150,12 @@ func (w *Window) Next(ctx context.Context, b *value.Batch) error {
 	return nil
 }
 
-// read buffers the next partition and computes the calls. It returns io.EOF after the last
+// readPartition buffers the next partition and computes the calls. It returns io.EOF after the last
 // partition.
-func (w *Window) read(ctx context.Context) error {
+func (w *Window) readPartition(ctx context.Context) error {
 	w.rows.Reset(w.input)
 	w.at = 0
-	if err := w.charge(); err != nil {
+	if err := w.chargePartition(); err != nil {
 		return err
 	}
 	for {
@@ -184,7 +184,7 @@ func (w *Window) read(ctx context.Context) error {
 		n := sort.Search(w.in.N-w.row, func(i int) bool { return compareKeys(w.partition, &w.first, 0, &w.inKeys, w.row+i) != 0 })
 		w.rows.AppendRange(&w.in, w.row, w.row+n)
 		w.row += n
-		if err := w.charge(); err != nil {
+		if err := w.chargePartition(); err != nil {
 			return err
 		}
 		if w.row < w.in.N {
@@ -199,11 +199,13 @@ func (w *Window) read(ctx context.Context) error {
 	if w.rows.N == 0 {
 		return io.EOF
 	}
-	return w.compute(ctx)
+	return w.computeCalls(ctx)
 }
 
-// charge resets the charged memory to the size of the buffered partition.
-func (w *Window) charge() error { return w.chargeExtra(w.rows.Bytes() + 8*w.rows.N - w.charged) }
+// chargePartition resets the charged memory to the size of the buffered partition.
+func (w *Window) chargePartition() error {
+	return w.chargeExtra(w.rows.Bytes() + 8*w.rows.N - w.charged)
+}
 
 // chargeExtra charges n additional bytes until the next call of charge.
 func (w *Window) chargeExtra(n int) error {
@@ -211,8 +213,8 @@ func (w *Window) chargeExtra(n int) error {
 	return w.Memory.Use(n, "window")
 }
 
-// compute evaluates the window calls and adds their result columns to the partition.
-func (w *Window) compute(ctx context.Context) error {
+// computeCalls evaluates the window calls and adds their result columns to the partition.
+func (w *Window) computeCalls(ctx context.Context) error {
 	var order value.Batch
 	if err := evalKeys(w.C, w.order, w.orderTypes, &w.rows, &order); err != nil {
 		return err
@@ -227,7 +229,7 @@ func (w *Window) compute(ctx context.Context) error {
 	w.groups = append(w.groups, int32(w.rows.N))
 	for i := range w.calls {
 		c := &w.calls[i]
-		if err := w.charge(); err != nil {
+		if err := w.chargePartition(); err != nil {
 			return err
 		}
 		if err := w.chargeExtra(order.Bytes()); err != nil {
@@ -237,7 +239,7 @@ func (w *Window) compute(ctx context.Context) error {
 		out.Reset(c.Typ)
 		of := w.computeFunction
 		if c.aggregate {
-			of = w.accumulate
+			of = w.computeAggregate
 		} else if w.fillsGaps() {
 			of = w.computeGapCall
 		}
@@ -246,7 +248,7 @@ func (w *Window) compute(ctx context.Context) error {
 		}
 		w.rows.Cols = append(w.rows.Cols, out)
 	}
-	return w.charge()
+	return w.chargePartition()
 }
 
 // computeFunction computes a window function that is not an aggregate.
@@ -257,13 +259,13 @@ func (w *Window) computeFunction(_ context.Context, c *windowCall, out *value.Ve
 	switch c.name {
 	case "first_value", "last_value", "nth_value":
 		var err error
-		if fs, err = w.frames(c); err != nil {
+		if fs, err = w.newFrames(c); err != nil {
 			return err
 		}
 	}
 	tiles, big, left := int64(0), 0, 0 // ntile: bucket count, size and count of larger buckets
 	if c.name == "ntile" {
-		v, err := c.args[0].at(w.C, &w.rows, 0)
+		v, err := c.args[0].evalRow(w.C, &w.rows, 0)
 		if err != nil {
 			return err
 		}
@@ -314,7 +316,7 @@ func (w *Window) computeFunction(_ context.Context, c *windowCall, out *value.Ve
 func (w *Window) lagOrLead(c *windowCall, i int) (value.Value, error) {
 	off := int64(1)
 	if len(c.args) > 1 {
-		v, err := c.args[1].at(w.C, &w.rows, i)
+		v, err := c.args[1].evalRow(w.C, &w.rows, i)
 		if err != nil || v.IsNull() {
 			return value.Value{}, err
 		}
@@ -324,23 +326,23 @@ func (w *Window) lagOrLead(c *windowCall, i int) (value.Value, error) {
 		off = -off
 	}
 	if j := int64(i) + off; j >= 0 && j < int64(w.rows.N) {
-		return c.args[0].at(w.C, &w.rows, int(j))
+		return c.args[0].evalRow(w.C, &w.rows, int(j))
 	}
 	if len(c.args) > 2 {
-		return c.args[2].at(w.C, &w.rows, i)
+		return c.args[2].evalRow(w.C, &w.rows, i)
 	}
 	return value.Value{}, nil
 }
 
 // valueInFrame implements first_value, last_value and nth_value.
 func (w *Window) valueInFrame(c *windowCall, fs *frames, i int) (value.Value, error) {
-	f := fs.of(i)
+	f := fs.frameOfRow(i)
 	nth := int64(1)
 	switch c.name {
 	case "last_value":
 		nth = int64(f.len())
 	case "nth_value":
-		v, err := c.args[1].at(w.C, &w.rows, i)
+		v, err := c.args[1].evalRow(w.C, &w.rows, i)
 		if err != nil || v.IsNull() {
 			return value.Value{}, err
 		}
@@ -351,12 +353,12 @@ func (w *Window) valueInFrame(c *windowCall, fs *frames, i int) (value.Value, er
 	if nth < 1 || nth > int64(f.len()) {
 		return value.Value{}, nil
 	}
-	return c.args[0].at(w.C, &w.rows, f.at(int(nth)-1))
+	return c.args[0].evalRow(w.C, &w.rows, f.nthRow(int(nth)-1))
 }
 
-// accumulate computes an aggregate for the frame of each row.
-func (w *Window) accumulate(ctx context.Context, c *windowCall, out *value.Vec) error {
-	fs, err := w.frames(c)
+// computeAggregate computes an aggregate for the frame of each row.
+func (w *Window) computeAggregate(ctx context.Context, c *windowCall, out *value.Vec) error {
+	fs, err := w.newFrames(c)
 	if err != nil {
 		return err
 	}
@@ -375,7 +377,7 @@ func (w *Window) accumulate(ctx context.Context, c *windowCall, out *value.Vec) 
 		}
 		results := make([]value.Value, w.rows.N)
 		for i := w.rows.N - 1; i >= 0; i-- {
-			if results[i], err = a.over(ctx, fs.of(i)); err != nil {
+			if results[i], err = a.aggregateFrame(ctx, fs.frameOfRow(i)); err != nil {
 				return err
 			}
 		}
@@ -386,7 +388,7 @@ func (w *Window) accumulate(ctx context.Context, c *windowCall, out *value.Vec) 
 	}
 	charged := 0
 	for i := range w.rows.N {
-		v, err := a.over(ctx, fs.of(i))
+		v, err := a.aggregateFrame(ctx, fs.frameOfRow(i))
 		if err != nil {
 			return err
 		}
@@ -413,26 +415,26 @@ type accumulation struct {
 	row    []value.Value
 }
 
-// over returns the aggregate over f.
-func (a *accumulation) over(ctx context.Context, f frame) (value.Value, error) {
+// aggregateFrame returns the aggregate over f.
+func (a *accumulation) aggregateFrame(ctx context.Context, f frame) (value.Value, error) {
 	var err error
 	whole := a.state != nil && f.gapFrom == f.gapTo && a.last.gapFrom == a.last.gapTo
 	switch {
 	case a.state != nil && f == a.last:
 		return a.result, nil
 	case whole && a.c.resumable && f.from == a.last.from && f.to >= a.last.to:
-		err = a.add(ctx, a.last.to, f.to)
+		err = a.addRows(ctx, a.last.to, f.to)
 	case whole && a.c.orderInsensitive && f.to == a.last.to && f.from <= a.last.from:
-		err = a.add(ctx, f.from, a.last.from)
+		err = a.addRows(ctx, f.from, a.last.from)
 	default:
 		if a.state, err = expr.NewAggregate(&a.c.AggCall); err != nil {
 			return value.Value{}, err
 		}
-		if err = a.add(ctx, f.from, f.gapFrom); err == nil && f.keep >= 0 {
-			err = a.add(ctx, f.keep, f.keep+1)
+		if err = a.addRows(ctx, f.from, f.gapFrom); err == nil && f.keep >= 0 {
+			err = a.addRows(ctx, f.keep, f.keep+1)
 		}
 		if err == nil {
-			err = a.add(ctx, f.gapTo, f.to)
+			err = a.addRows(ctx, f.gapTo, f.to)
 		}
 	}
 	if err != nil {
@@ -443,14 +445,14 @@ func (a *accumulation) over(ctx context.Context, f frame) (value.Value, error) {
 	return a.result, err
 }
 
-// add feeds rows [from, to) to the aggregate.
-func (a *accumulation) add(ctx context.Context, from, to int) error {
+// addRows feeds rows [from, to) to the aggregate.
+func (a *accumulation) addRows(ctx context.Context, from, to int) error {
 	for i := from; i < to; i++ {
 		if i&0xfff == 0 && ctx.Err() != nil {
 			return context.Cause(ctx)
 		}
 		if a.c.filter != nil {
-			v, err := a.c.filter.at(a.w.C, &a.w.rows, i)
+			v, err := a.c.filter.evalRow(a.w.C, &a.w.rows, i)
 			if err != nil {
 				return err
 			}
