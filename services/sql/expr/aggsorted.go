@@ -79,7 +79,7 @@ func (s *sorted) Add(_ *Ctx, args []value.Value) error {
 			h = value.Hash(h, v)
 		}
 		for _, i := range s.seen[h] {
-			if s.equal(s.rows[i], args) {
+			if s.equalRows(s.rows[i], args) {
 				return nil
 			}
 		}
@@ -96,7 +96,7 @@ func (s *sorted) Add(_ *Ctx, args []value.Value) error {
 	return nil
 }
 
-func (s *sorted) equal(a, b []value.Value) bool {
+func (s *sorted) equalRows(a, b []value.Value) bool {
 	for i, order := range s.orders {
 		if a[i].IsNull() != b[i].IsNull() || !a[i].IsNull() && order(a[i], b[i]) != 0 {
 			return false

@@ -81,7 +81,7 @@ func TestLongValuesEndWithTheExecution(t *testing.T) {
 			return err
 		}},
 		{"array_fill, out of memory", &Ctx{Memory: allowance(1 << 20)}, dberr.OutOfMemory, func(c *Ctx) error {
-			fill, err := Lookup(1193).caller([]value.Type{value.Of(value.Int4), value.ArrayOf(value.Int4)}, value.ArrayOf(value.Int4))
+			fill, err := Lookup(1193).sliceCaller([]value.Type{value.Of(value.Int4), value.ArrayOf(value.Int4)}, value.ArrayOf(value.Int4))
 			if err == nil {
 				_, err = fill(c, []value.Value{value.NewInt(value.Int4, 1), sizes})
 			}

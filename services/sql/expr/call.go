@@ -29,9 +29,9 @@ func normalizeImpl(impl any) any {
 	return impl
 }
 
-// caller wraps an overload as a function over a slice of values that also handles strictness. It is
+// sliceCaller wraps an overload as a function over a slice of values that also handles strictness. It is
 // for callers without compiled arguments, such as pairwise comparisons and tests.
-func (f *Overload) caller(args []value.Type, ret value.Type) (fn.FN, error) {
+func (f *Overload) sliceCaller(args []value.Type, ret value.Type) (fn.FN, error) {
 	impl := f.impl
 	if t, ok := impl.(fn.Typed); ok {
 		impl = t(args, ret)

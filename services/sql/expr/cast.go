@@ -143,7 +143,7 @@ func castFn(from, to value.Type, explicit bool) (fn.F1, error) {
 	}, nil
 }
 
-func (k *compiler) cast(e *Cast) (Func, error) {
+func (k *compiler) compileCast(e *Cast) (Func, error) {
 	x, err := k.compile(e.X)
 	if err != nil {
 		return nil, err

@@ -48,18 +48,18 @@ const (
 // network.
 func Append(dst []byte, e Expr) []byte {
 	w := writer{append(dst, codecVersion)}
-	w.expr(e)
+	w.writeExpr(e)
 	return w.b
 }
 
 type writer struct{ b []byte }
 
-func (w *writer) uint(n uint64)     { w.b = binary.AppendUvarint(w.b, n) }
-func (w *writer) typ(t value.Type)  { w.b = value.AppendType(w.b, t) }
-func (w *writer) tag(t byte)        { w.b = append(w.b, t) }
-func (w *writer) val(v value.Value) { w.b = value.AppendValue(w.b, v) }
+func (w *writer) writeUint(n uint64)       { w.b = binary.AppendUvarint(w.b, n) }
+func (w *writer) writeType(t value.Type)   { w.b = value.AppendType(w.b, t) }
+func (w *writer) writeTag(t byte)          { w.b = append(w.b, t) }
+func (w *writer) writeValue(v value.Value) { w.b = value.AppendValue(w.b, v) }
 
-func (w *writer) flags(fs ...bool) {
+func (w *writer) writeFlags(fs ...bool) {
 	var x byte
 	for i, f := range fs {
 		if f {
@@ -69,72 +69,72 @@ func (w *writer) flags(fs ...bool) {
 	w.b = append(w.b, x)
 }
 
-func (w *writer) list(es []Expr) {
-	w.uint(uint64(len(es)))
+func (w *writer) writeList(es []Expr) {
+	w.writeUint(uint64(len(es)))
 	for _, e := range es {
-		w.expr(e)
+		w.writeExpr(e)
 	}
 }
 
-func (w *writer) expr(e Expr) {
+func (w *writer) writeExpr(e Expr) {
 	switch e := e.(type) {
 	case nil:
-		w.tag(tagNone)
+		w.writeTag(tagNone)
 	case *Const:
-		w.tag(tagConst)
-		w.typ(e.Typ)
-		w.val(e.Value)
+		w.writeTag(tagConst)
+		w.writeType(e.Typ)
+		w.writeValue(e.Value)
 	case *Column:
-		w.tag(tagColumn)
-		w.uint(uint64(e.Index))
-		w.typ(e.Typ)
+		w.writeTag(tagColumn)
+		w.writeUint(uint64(e.Index))
+		w.writeType(e.Typ)
 	case *Param:
-		w.tag(tagParam)
-		w.uint(uint64(e.Index))
-		w.typ(e.Typ)
+		w.writeTag(tagParam)
+		w.writeUint(uint64(e.Index))
+		w.writeType(e.Typ)
 	case *OuterRef:
-		w.tag(tagOuterRef)
-		w.uint(uint64(e.Depth))
-		w.uint(uint64(e.Index))
-		w.typ(e.Typ)
+		w.writeTag(tagOuterRef)
+		w.writeUint(uint64(e.Depth))
+		w.writeUint(uint64(e.Index))
+		w.writeType(e.Typ)
 	case *Call:
-		w.tag(tagCall)
-		w.uint(uint64(e.Func))
-		w.flags(e.Spread)
-		w.typ(e.Typ)
-		w.list(e.Args)
+		w.writeTag(tagCall)
+		w.writeUint(uint64(e.Func))
+		w.writeFlags(e.Spread)
+		w.writeType(e.Typ)
+		w.writeList(e.Args)
 	case *And:
-		w.tag(tagAnd)
-		w.list(e.Args)
+		w.writeTag(tagAnd)
+		w.writeList(e.Args)
 	case *Or:
-		w.tag(tagOr)
-		w.list(e.Args)
+		w.writeTag(tagOr)
+		w.writeList(e.Args)
 	case *Not:
-		w.tag(tagNot)
-		w.expr(e.X)
+		w.writeTag(tagNot)
+		w.writeExpr(e.X)
 	case *IsNull:
-		w.tag(tagIsNull)
-		w.flags(e.Negate)
-		w.expr(e.X)
+		w.writeTag(tagIsNull)
+		w.writeFlags(e.Negate)
+		w.writeExpr(e.X)
 	case *IsBool:
-		w.tag(tagIsBool)
-		w.flags(e.Negate, e.Want.IsNull(), e.Want.IsTrue())
-		w.expr(e.X)
+		w.writeTag(tagIsBool)
+		w.writeFlags(e.Negate, e.Want.IsNull(), e.Want.IsTrue())
+		w.writeExpr(e.X)
 	case *IsDistinct:
-		w.tag(tagIsDistinct)
-		w.flags(e.Negate)
-		w.uint(uint64(e.Eq))
-		w.expr(e.L)
-		w.expr(e.R)
+		w.writeTag(tagIsDistinct)
+		w.writeFlags(e.Negate)
+		w.writeUint(uint64(e.Eq))
+		w.writeExpr(e.L)
+		w.writeExpr(e.R)
 	case *Case:
-		w.tag(tagCase)
-		w.typ(e.Typ)
-		w.uint(uint64(len(e.Whens)))
+		w.writeTag(tagCase)
+		w.writeType(e.Typ)
+		w.writeUint(uint64(len(e.Whens)))
 		for _, x := range e.Whens {
-			w.expr(x.Cond)
-			w.expr(x.Then)
+			w.writeExpr(x.Cond)
+			w.writeExpr(x.Then)
 		}
-		w.expr(e.Else)
+		w.writeExpr(e.Else)
 	default:
 		w.otherExpr(e)
 	}
@@ -143,69 +143,69 @@ func (w *writer) expr(e Expr) {
 func (w *writer) otherExpr(e Expr) {
 	switch e := e.(type) {
 	case *Cast:
-		w.tag(tagCast)
-		w.flags(e.Explicit)
-		w.typ(e.To)
-		w.expr(e.X)
+		w.writeTag(tagCast)
+		w.writeFlags(e.Explicit)
+		w.writeType(e.To)
+		w.writeExpr(e.X)
 	case *In:
-		w.tag(tagIn)
-		w.flags(e.Negate)
-		w.uint(uint64(e.Eq))
-		w.expr(e.X)
-		w.list(e.List)
+		w.writeTag(tagIn)
+		w.writeFlags(e.Negate)
+		w.writeUint(uint64(e.Eq))
+		w.writeExpr(e.X)
+		w.writeList(e.List)
 	case *Quantified:
-		w.tag(tagQuantified)
-		w.flags(e.All)
-		w.uint(uint64(e.Op))
-		w.expr(e.X)
-		w.expr(e.Array)
+		w.writeTag(tagQuantified)
+		w.writeFlags(e.All)
+		w.writeUint(uint64(e.Op))
+		w.writeExpr(e.X)
+		w.writeExpr(e.Array)
 	case *Coalesce:
-		w.tag(tagCoalesce)
-		w.typ(e.Typ)
-		w.list(e.Args)
+		w.writeTag(tagCoalesce)
+		w.writeType(e.Typ)
+		w.writeList(e.Args)
 	case *MinMax:
-		w.tag(tagMinMax)
-		w.flags(e.Greatest)
-		w.typ(e.Typ)
-		w.list(e.Args)
+		w.writeTag(tagMinMax)
+		w.writeFlags(e.Greatest)
+		w.writeType(e.Typ)
+		w.writeList(e.Args)
 	case *ArrayCtor:
-		w.tag(tagArrayCtor)
-		w.flags(e.Nested)
-		w.typ(e.Typ)
-		w.list(e.Elems)
+		w.writeTag(tagArrayCtor)
+		w.writeFlags(e.Nested)
+		w.writeType(e.Typ)
+		w.writeList(e.Elems)
 	case *RowCtor:
-		w.tag(tagRowCtor)
-		w.list(e.Fields)
-		w.uint(uint64(len(e.Names)))
+		w.writeTag(tagRowCtor)
+		w.writeList(e.Fields)
+		w.writeUint(uint64(len(e.Names)))
 		for _, n := range e.Names {
-			w.uint(uint64(len(n)))
+			w.writeUint(uint64(len(n)))
 			w.b = append(w.b, n...)
 		}
 	case *Field:
-		w.tag(tagField)
-		w.uint(uint64(e.Index))
-		w.typ(e.Typ)
-		w.expr(e.X)
+		w.writeTag(tagField)
+		w.writeUint(uint64(e.Index))
+		w.writeType(e.Typ)
+		w.writeExpr(e.X)
 	case *Subscript:
-		w.tag(tagSubscript)
-		w.typ(e.Typ)
-		w.expr(e.X)
-		w.uint(uint64(len(e.Index)))
+		w.writeTag(tagSubscript)
+		w.writeType(e.Typ)
+		w.writeExpr(e.X)
+		w.writeUint(uint64(len(e.Index)))
 		for _, x := range e.Index {
-			w.flags(x.Slice)
-			w.expr(x.Lower)
-			w.expr(x.Upper)
+			w.writeFlags(x.Slice)
+			w.writeExpr(x.Lower)
+			w.writeExpr(x.Upper)
 		}
 	case *Subquery:
-		w.tag(tagSubquery)
-		w.flags(e.Negate, e.Correlated)
-		w.uint(uint64(e.ID))
-		w.uint(uint64(e.Kind))
-		w.typ(e.Typ)
-		w.list(e.Left)
-		w.uint(uint64(len(e.Ops)))
+		w.writeTag(tagSubquery)
+		w.writeFlags(e.Negate, e.Correlated)
+		w.writeUint(uint64(e.ID))
+		w.writeUint(uint64(e.Kind))
+		w.writeType(e.Typ)
+		w.writeList(e.Left)
+		w.writeUint(uint64(len(e.Ops)))
 		for _, id := range e.Ops {
-			w.uint(uint64(id))
+			w.writeUint(uint64(id))
 		}
 	}
 }
@@ -221,7 +221,7 @@ func Decode(b []byte) (Expr, []byte, error) {
 	}
 	var r reader
 	r.Reader, r.nodes = bytereader.New(b[1:]), maxNodes
-	e := r.expr()
+	e := r.readExpr()
 	if r.Err() == nil && e == nil {
 		r.fail("no expression")
 	}
@@ -247,10 +247,10 @@ type reader struct {
 
 func (r *reader) fail(what string) { r.Fail(errEncoded(what)) }
 
-// index reads a column, parameter or field number.
-func (r *reader) index() int { return int(r.UpTo(1<<32 - 1)) }
+// readIndex reads a column, parameter or field number.
+func (r *reader) readIndex() int { return int(r.UpTo(1<<32 - 1)) }
 
-func (r *reader) fn() FuncID {
+func (r *reader) readFuncID() FuncID {
 	id := FuncID(r.UpTo(1<<32 - 1))
 	if r.Err() == nil && Lookup(id) == nil {
 		r.Fail(dberr.New(dberr.UndefinedFunction, "function with OID %d does not exist", id))
@@ -258,7 +258,7 @@ func (r *reader) fn() FuncID {
 	return id
 }
 
-func (r *reader) typ() value.Type {
+func (r *reader) readType() value.Type {
 	t, rest, err := value.DecodeType(r.Rest())
 	if err != nil {
 		r.fail("invalid type")
@@ -268,9 +268,9 @@ func (r *reader) typ() value.Type {
 	return t
 }
 
-func (r *reader) flag(x byte, i int) bool { return x&(1<<i) != 0 }
+func (r *reader) hasFlag(x byte, i int) bool { return x&(1<<i) != 0 }
 
-func (r *reader) list() []Expr {
+func (r *reader) readList() []Expr {
 	n := r.Count(1)
 	if n == 0 {
 		return nil
@@ -287,14 +287,14 @@ func (r *reader) list() []Expr {
 }
 
 func (r *reader) requiredExpr() Expr {
-	e := r.expr()
+	e := r.readExpr()
 	if e == nil && r.Err() == nil {
 		r.fail("missing operand")
 	}
 	return e
 }
 
-func (r *reader) expr() Expr {
+func (r *reader) readExpr() Expr {
 	if r.Err() != nil {
 		return nil
 	}
@@ -314,34 +314,34 @@ func (r *reader) expr() Expr {
 	case tagNone:
 		return nil
 	case tagConst:
-		e = r.constant()
+		e = r.readConst()
 	case tagColumn:
-		e = &Column{Index: r.index(), Typ: r.typ()}
+		e = &Column{Index: r.readIndex(), Typ: r.readType()}
 	case tagParam:
-		e = &Param{Index: r.index(), Typ: r.typ()}
+		e = &Param{Index: r.readIndex(), Typ: r.readType()}
 	case tagOuterRef:
-		e = &OuterRef{Depth: r.index(), Index: r.index(), Typ: r.typ()}
+		e = &OuterRef{Depth: r.readIndex(), Index: r.readIndex(), Typ: r.readType()}
 	case tagCall:
-		e = r.call()
+		e = r.readCall()
 	case tagAnd:
-		e = &And{Args: r.list()}
+		e = &And{Args: r.readList()}
 	case tagOr:
-		e = &Or{Args: r.list()}
+		e = &Or{Args: r.readList()}
 	case tagNot:
 		e = &Not{X: r.requiredExpr()}
 	case tagIsNull:
 		f := r.Byte()
-		e = &IsNull{Negate: r.flag(f, 0), X: r.requiredExpr()}
+		e = &IsNull{Negate: r.hasFlag(f, 0), X: r.requiredExpr()}
 	case tagIsBool:
 		f := r.Byte()
-		x := &IsBool{Negate: r.flag(f, 0), Want: value.NewBool(r.flag(f, 2)), X: r.requiredExpr()}
-		if r.flag(f, 1) {
+		x := &IsBool{Negate: r.hasFlag(f, 0), Want: value.NewBool(r.hasFlag(f, 2)), X: r.requiredExpr()}
+		if r.hasFlag(f, 1) {
 			x.Want = null
 		}
 		e = x
 	case tagIsDistinct:
 		f := r.Byte()
-		e = &IsDistinct{Negate: r.flag(f, 0), Eq: r.fn(), L: r.requiredExpr(), R: r.requiredExpr()}
+		e = &IsDistinct{Negate: r.hasFlag(f, 0), Eq: r.readFuncID(), L: r.requiredExpr(), R: r.requiredExpr()}
 	case tagCase:
 		e = r.caseOf()
 	default:
@@ -353,8 +353,8 @@ func (r *reader) expr() Expr {
 	return e
 }
 
-func (r *reader) constant() Expr {
-	c := &Const{Typ: r.typ()}
+func (r *reader) readConst() Expr {
+	c := &Const{Typ: r.readType()}
 	v, rest, err := value.DecodeValue(r.Rest())
 	if err != nil {
 		r.fail("invalid constant")
@@ -369,11 +369,11 @@ func (r *reader) constant() Expr {
 	return c
 }
 
-func (r *reader) call() Expr {
-	c := &Call{Func: r.fn()}
-	c.Spread = r.flag(r.Byte(), 0)
-	c.Typ = r.typ()
-	c.Args = r.list()
+func (r *reader) readCall() Expr {
+	c := &Call{Func: r.readFuncID()}
+	c.Spread = r.hasFlag(r.Byte(), 0)
+	c.Typ = r.readType()
+	c.Args = r.readList()
 	if r.Err() == nil {
 		if err := checkArgs(Lookup(c.Func), c.Args); err != nil {
 			r.Fail(err)
@@ -383,7 +383,7 @@ func (r *reader) call() Expr {
 }
 
 func (r *reader) caseOf() Expr {
-	c := &Case{Typ: r.typ()}
+	c := &Case{Typ: r.readType()}
 	n := r.Count(1)
 	for range n {
 		w := When{Cond: r.requiredExpr(), Then: r.requiredExpr()}
@@ -392,12 +392,12 @@ func (r *reader) caseOf() Expr {
 		}
 		c.Whens = append(c.Whens, w)
 	}
-	c.Else = r.expr()
+	c.Else = r.readExpr()
 	return c
 }
 
-func (r *reader) row() Expr {
-	x := &RowCtor{Fields: r.list()}
+func (r *reader) readRow() Expr {
+	x := &RowCtor{Fields: r.readList()}
 	n := r.Count(1)
 	if n != 0 && n != len(x.Fields) {
 		r.fail("wrong number of field names in a row")
@@ -413,30 +413,30 @@ func (r *reader) otherExpr(tag byte) Expr {
 	switch tag {
 	case tagCast:
 		f := r.Byte()
-		return &Cast{Explicit: r.flag(f, 0), To: r.typ(), X: r.requiredExpr()}
+		return &Cast{Explicit: r.hasFlag(f, 0), To: r.readType(), X: r.requiredExpr()}
 	case tagIn:
 		f := r.Byte()
-		return &In{Negate: r.flag(f, 0), Eq: r.fn(), X: r.requiredExpr(), List: r.list()}
+		return &In{Negate: r.hasFlag(f, 0), Eq: r.readFuncID(), X: r.requiredExpr(), List: r.readList()}
 	case tagQuantified:
 		f := r.Byte()
-		return &Quantified{All: r.flag(f, 0), Op: r.fn(), X: r.requiredExpr(), Array: r.requiredExpr()}
+		return &Quantified{All: r.hasFlag(f, 0), Op: r.readFuncID(), X: r.requiredExpr(), Array: r.requiredExpr()}
 	case tagCoalesce:
-		return &Coalesce{Typ: r.typ(), Args: r.list()}
+		return &Coalesce{Typ: r.readType(), Args: r.readList()}
 	case tagMinMax:
 		f := r.Byte()
-		return &MinMax{Greatest: r.flag(f, 0), Typ: r.typ(), Args: r.list()}
+		return &MinMax{Greatest: r.hasFlag(f, 0), Typ: r.readType(), Args: r.readList()}
 	case tagArrayCtor:
 		f := r.Byte()
-		return &ArrayCtor{Nested: r.flag(f, 0), Typ: r.typ(), Elems: r.list()}
+		return &ArrayCtor{Nested: r.hasFlag(f, 0), Typ: r.readType(), Elems: r.readList()}
 	case tagRowCtor:
-		return r.row()
+		return r.readRow()
 	case tagField:
-		return &Field{Index: r.index(), Typ: r.typ(), X: r.requiredExpr()}
+		return &Field{Index: r.readIndex(), Typ: r.readType(), X: r.requiredExpr()}
 	case tagSubscript:
-		s := &Subscript{Typ: r.typ(), X: r.requiredExpr()}
+		s := &Subscript{Typ: r.readType(), X: r.requiredExpr()}
 		for range r.Count(1) {
 			f := r.Byte()
-			ix := SubscriptIndex{Slice: r.flag(f, 0), Lower: r.expr(), Upper: r.expr()}
+			ix := SubscriptIndex{Slice: r.hasFlag(f, 0), Lower: r.readExpr(), Upper: r.readExpr()}
 			if !ix.Slice && ix.Upper == nil {
 				r.fail("subscript missing")
 			}
@@ -448,12 +448,12 @@ func (r *reader) otherExpr(tag byte) Expr {
 		return s
 	case tagSubquery:
 		f := r.Byte()
-		q := &Subquery{Negate: r.flag(f, 0), Correlated: r.flag(f, 1), ID: r.index()}
+		q := &Subquery{Negate: r.hasFlag(f, 0), Correlated: r.hasFlag(f, 1), ID: r.readIndex()}
 		q.Kind = SubqueryKind(r.UpTo(uint64(ArrayOfQ)))
-		q.Typ = r.typ()
-		q.Left = r.list()
+		q.Typ = r.readType()
+		q.Left = r.readList()
 		for range r.Count(1) {
-			q.Ops = append(q.Ops, r.fn())
+			q.Ops = append(q.Ops, r.readFuncID())
 			if r.Err() != nil {
 				return nil
 			}

@@ -26,7 +26,7 @@ func CanCast(from, to value.Type, ctx CastContext) bool {
 		return true
 	}
 	if isPolymorphic(to) {
-		_, err := unify([]value.Type{to}, []value.Type{from})
+		_, err := unifyPolymorphic([]value.Type{to}, []value.Type{from})
 		return err == nil
 	}
 	p, ok := castPath(from, to)

@@ -66,17 +66,17 @@ func (k *compiler) compile(e Expr) (Func, error) {
 		i := e.Index
 		return func(_ *Ctx, b *value.Batch, row int) (value.Value, error) { return b.Cols[i].At(row), nil }, nil
 	case *Param:
-		return param(e), nil
+		return compileParam(e), nil
 	case *OuterRef:
 		return outerRef(e), nil
 	case *Call:
-		return k.call(e)
+		return k.compileCall(e)
 	case *And:
-		return k.and(e.Args, false)
+		return k.compileAndOr(e.Args, false)
 	case *Or:
-		return k.and(e.Args, true)
+		return k.compileAndOr(e.Args, true)
 	case *Not:
-		return k.not(e)
+		return k.compileNot(e)
 	case *IsNull:
 		return k.isNull(e)
 	case *IsBool:
@@ -86,13 +86,13 @@ func (k *compiler) compile(e Expr) (Func, error) {
 	case *Case:
 		return k.caseOf(e)
 	case *Cast:
-		return k.cast(e)
+		return k.compileCast(e)
 	case *In:
-		return k.in(e)
+		return k.compileIn(e)
 	case *Quantified:
-		return k.quantified(e)
+		return k.compileQuantified(e)
 	case *Coalesce:
-		return k.coalesce(e)
+		return k.compileCoalesce(e)
 	case *MinMax:
 		return k.minMax(e)
 	case *ArrayCtor:
@@ -100,11 +100,11 @@ func (k *compiler) compile(e Expr) (Func, error) {
 	case *RowCtor:
 		return k.rowCtor(e)
 	case *Field:
-		return k.field(e)
+		return k.compileField(e)
 	case *Subscript:
-		return k.subscript(e)
+		return k.compileSubscript(e)
 	case *Subquery:
-		return k.subquery(e)
+		return k.compileSubquery(e)
 	}
 	return nil, dberr.New(dberr.Internal, "expression %T cannot be compiled", e)
 }
@@ -121,7 +121,7 @@ func (k *compiler) compileList(es []Expr) ([]Func, error) {
 	return fs, nil
 }
 
-func param(e *Param) Func {
+func compileParam(e *Param) Func {
 	i := e.Index
 	return func(c *Ctx, _ *value.Batch, _ int) (value.Value, error) {
 		if i >= len(c.Params) {
@@ -142,9 +142,9 @@ func outerRef(e *OuterRef) Func {
 	}
 }
 
-// and compiles AND if decide is false, or OR if decide is true. decide is the argument value that
+// compileAndOr compiles AND if decide is false, or OR if decide is true. decide is the argument value that
 // determines the result.
-func (k *compiler) and(args []Expr, decide bool) (Func, error) {
+func (k *compiler) compileAndOr(args []Expr, decide bool) (Func, error) {
 	fs, err := k.compileList(args)
 	if err != nil {
 		return nil, err
@@ -181,7 +181,7 @@ func (k *compiler) and(args []Expr, decide bool) (Func, error) {
 	}, nil
 }
 
-func (k *compiler) not(e *Not) (Func, error) {
+func (k *compiler) compileNot(e *Not) (Func, error) {
 	x, err := k.compile(e.X)
 	if err != nil {
 		return nil, err
@@ -283,7 +283,7 @@ func (k *compiler) checkedBinaryFunc(id FuncID, l, r value.Type) (fn.F2, error) 
 	if f == nil || len(f.Args) != 2 {
 		return nil, dberr.New(dberr.Internal, "no operator function %d", id)
 	}
-	if !represents(l, f.Args[0]) || !represents(r, f.Args[1]) {
+	if !canReadAs(l, f.Args[0]) || !canReadAs(r, f.Args[1]) {
 		return nil, dberr.New(dberr.Internal, "operator %s called with %s and %s", f.Name, value.FormatType(l), value.FormatType(r))
 	}
 	return k.binaryFunc(id)
@@ -295,7 +295,7 @@ func checkOperandTypes(what string, parts []Expr, t value.Type) error {
 		if c, ok := p.(*Const); ok && c.Value.IsNull() {
 			continue
 		}
-		if !represents(p.Type(), t) {
+		if !canReadAs(p.Type(), t) {
 			return dberr.New(dberr.Internal, "%s of type %s has an operand of type %s", what, value.FormatType(t), value.FormatType(p.Type()))
 		}
 	}
@@ -311,7 +311,7 @@ func (k *compiler) binaryFunc(id FuncID) (fn.F2, error) {
 	switch g := normalizeImpl(f.impl).(type) {
 	case compare.Func:
 		if g.As == compare.ByMoment {
-			return strict2(g.Moment), nil
+			return makeStrict2(g.Moment), nil
 		}
 		test := g.Test()
 		return func(_ *Ctx, a, b value.Value) (value.Value, error) {
@@ -321,24 +321,24 @@ func (k *compiler) binaryFunc(id FuncID) (fn.F2, error) {
 			return value.NewBool(test(a, b)), nil
 		}, nil
 	case fn.Prepared:
-		return strict2(func(_ *Ctx, a, b value.Value) (value.Value, error) {
+		return makeStrict2(func(_ *Ctx, a, b value.Value) (value.Value, error) {
 			ok, err := g.Match(a, b)
 			return value.NewBool(ok), err
 		}), nil
 	case fn.F2:
 		if f.Strict {
-			return strict2(g), nil
+			return makeStrict2(g), nil
 		}
 		return g, nil
 	}
-	call, err := f.caller(f.Args, f.Ret)
+	call, err := f.sliceCaller(f.Args, f.Ret)
 	if err != nil {
 		return nil, err
 	}
 	return func(c *Ctx, a, b value.Value) (value.Value, error) { return call(c, []value.Value{a, b}) }, nil
 }
 
-func strict2(f fn.F2) fn.F2 {
+func makeStrict2(f fn.F2) fn.F2 {
 	return func(c *Ctx, a, b value.Value) (value.Value, error) {
 		if a.IsNull() || b.IsNull() {
 			return null, nil
@@ -393,7 +393,7 @@ func (k *compiler) caseOf(e *Case) (Func, error) {
 	}, nil
 }
 
-func (k *compiler) coalesce(e *Coalesce) (Func, error) {
+func (k *compiler) compileCoalesce(e *Coalesce) (Func, error) {
 	if err := checkOperandTypes("COALESCE", e.Args, e.Typ); err != nil {
 		return nil, err
 	}

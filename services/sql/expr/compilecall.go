@@ -7,12 +7,12 @@ import (
 	"nodedb.internal/services/sql/value"
 )
 
-// call compiles a function call. Comparisons of a column with a constant have fast paths, because
+// compileCall compiles a function call. Comparisons of a column with a constant have fast paths, because
 // they make up most filters.
-func (k *compiler) call(e *Call) (Func, error) {
+func (k *compiler) compileCall(e *Call) (Func, error) {
 	switch {
 	case e.Func == guardFunc:
-		return k.guard(e)
+		return k.compileGuard(e)
 	case e.Func == withOperandFunc:
 		return k.withOperand(e)
 	case e.Func == operandFunc && k.operands == 0:
@@ -39,7 +39,7 @@ func (k *compiler) call(e *Call) (Func, error) {
 		impl = t(types, e.Typ)
 	}
 	if cmp, ok := impl.(compare.Func); ok {
-		return k.compare(e, cmp)
+		return k.compileComparison(e, cmp)
 	}
 	args, err := k.compileList(e.Args)
 	if err != nil {
@@ -51,24 +51,24 @@ func (k *compiler) call(e *Call) (Func, error) {
 	case fn.F0:
 		return func(c *Ctx, _ *value.Batch, _ int) (value.Value, error) { return g(c) }, nil
 	case fn.F1:
-		return call1(g, args[0], f.Strict), nil
+		return compileCall1(g, args[0], f.Strict), nil
 	case fn.F2:
 		if con, ok := e.Args[1].(*Const); ok && f.Strict && !con.Value.IsNull() {
 			return call2Const(g, args[0], con.Value), nil
 		}
-		return call2(g, args[0], args[1], f.Strict), nil
+		return compileCall2(g, args[0], args[1], f.Strict), nil
 	case fn.F3:
-		return call3(g, args, f.Strict), nil
+		return compileCall3(g, args, f.Strict), nil
 	case fn.FN:
 		if e.Spread {
-			g = spread(g, f.ID == formatFunc)
+			g = spreadVariadic(g, f.ID == formatFunc)
 		}
-		return callN(g, args, f.Strict), nil
+		return compileCallN(g, args, f.Strict), nil
 	}
 	return nil, dberr.New(dberr.FeatureNotSupported, "function %s is not available here", f.Name).At(e.Pos)
 }
 
-func call1(g fn.F1, x Func, strict bool) Func {
+func compileCall1(g fn.F1, x Func, strict bool) Func {
 	return func(c *Ctx, b *value.Batch, row int) (value.Value, error) {
 		v, err := x(c, b, row)
 		if err != nil || strict && v.IsNull() {
@@ -78,7 +78,7 @@ func call1(g fn.F1, x Func, strict bool) Func {
 	}
 }
 
-func call2(g fn.F2, l, r Func, strict bool) Func {
+func compileCall2(g fn.F2, l, r Func, strict bool) Func {
 	return func(c *Ctx, b *value.Batch, row int) (value.Value, error) {
 		x, err := l(c, b, row)
 		if err != nil {
@@ -102,7 +102,7 @@ func call2Const(g fn.F2, l Func, y value.Value) Func {
 	}
 }
 
-func call3(g fn.F3, args []Func, strict bool) Func {
+func compileCall3(g fn.F3, args []Func, strict bool) Func {
 	p, q, r := args[0], args[1], args[2]
 	return func(c *Ctx, b *value.Batch, row int) (value.Value, error) {
 		x, err := p(c, b, row)
@@ -121,9 +121,9 @@ func call3(g fn.F3, args []Func, strict bool) Func {
 	}
 }
 
-// callN passes the arguments on the Ctx's stack, so that a call allocates
+// compileCallN passes the arguments on the Ctx's stack, so that a call allocates
 // nothing.
-func callN(g fn.FN, args []Func, strict bool) Func {
+func compileCallN(g fn.FN, args []Func, strict bool) Func {
 	return func(c *Ctx, b *value.Batch, row int) (value.Value, error) {
 		base := len(c.Stack)
 		isNull := false
@@ -146,8 +146,8 @@ func callN(g fn.FN, args []Func, strict bool) Func {
 	}
 }
 
-// compare compiles a comparison. It first moves a constant on the left to the right.
-func (k *compiler) compare(e *Call, cmp compare.Func) (Func, error) {
+// compileComparison compiles a comparison. It first moves a constant on the left to the right.
+func (k *compiler) compileComparison(e *Call, cmp compare.Func) (Func, error) {
 	l, r := stripRelabel(e.Args[0]), stripRelabel(e.Args[1])
 	if isConst(l) && !isConst(r) && cmp.As != compare.ByMoment {
 		l, r = r, l
@@ -181,7 +181,7 @@ func (k *compiler) compare(e *Call, cmp compare.Func) (Func, error) {
 		return nil, err
 	}
 	if cmp.As == compare.ByMoment {
-		return call2(cmp.Moment, x, y, true), nil
+		return compileCall2(cmp.Moment, x, y, true), nil
 	}
 	test := cmp.Test()
 	if con, ok := r.(*Const); ok {
@@ -308,7 +308,7 @@ func columnColumn(i, j int, cmp compare.Func) Func {
 }
 
 func columnParam(i int, p *Param, cmp compare.Func) Func {
-	get, test := param(p), cmp.Test()
+	get, test := compileParam(p), cmp.Test()
 	return func(c *Ctx, b *value.Batch, row int) (value.Value, error) {
 		v, err := get(c, b, row)
 		if err != nil || v.IsNull() {
@@ -322,9 +322,9 @@ func columnParam(i int, p *Param, cmp compare.Func) Func {
 	}
 }
 
-// spread passes the elements of the last argument, an array, as separate arguments. A NULL array
+// spreadVariadic passes the elements of the last argument, an array, as separate arguments. A NULL array
 // makes the result NULL, or counts as empty if nullIsNone is set.
-func spread(g fn.FN, nullIsNone bool) fn.FN {
+func spreadVariadic(g fn.FN, nullIsNone bool) fn.FN {
 	return func(c *Ctx, args []value.Value) (value.Value, error) {
 		n := len(args) - 1
 		if args[n].IsNull() {
@@ -347,15 +347,15 @@ func checkArgs(f *Overload, args []Expr) error {
 		return dberr.New(dberr.Internal, "function %s called with %d arguments", f.Name, len(args))
 	}
 	for i, a := range args {
-		if t := f.Args[min(i, last)]; !represents(a.Type(), t) {
+		if t := f.Args[min(i, last)]; !canReadAs(a.Type(), t) {
 			return dberr.New(dberr.Internal, "function %s called with %s for %s", f.Name, value.FormatType(a.Type()), value.FormatType(t))
 		}
 	}
 	return nil
 }
 
-// represents reports whether values of type t can be read as values of the declared type.
-func represents(t, declared value.Type) bool {
+// canReadAs reports whether values of type t can be read as values of the declared type.
+func canReadAs(t, declared value.Type) bool {
 	switch declared.Kind {
 	case t.Kind:
 		return t.Kind != value.Array || t.Elem == declared.Elem || t.Elem == value.Null
@@ -389,7 +389,7 @@ func callPrepared(p fn.Prepared, e *Call, x, pattern Func) Func {
 			}
 		}
 	}
-	return call2(func(_ *Ctx, a, b value.Value) (value.Value, error) {
+	return compileCall2(func(_ *Ctx, a, b value.Value) (value.Value, error) {
 		ok, err := p.Match(a, b)
 		return value.NewBool(ok), err
 	}, x, pattern, true)

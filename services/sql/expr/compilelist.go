@@ -10,10 +10,10 @@ import (
 // hashedFrom is the minimum length at which a constant IN list is turned into a hash table.
 const hashedFrom = 9
 
-// in compiles X IN (list). If no element matches and the list contains a NULL, the result is NULL.
-func (k *compiler) in(e *In) (Func, error) {
+// compileIn compiles X IN (list). If no element matches and the list contains a NULL, the result is NULL.
+func (k *compiler) compileIn(e *In) (Func, error) {
 	f := Lookup(e.Eq)
-	if f == nil || len(f.Args) != 2 || !represents(e.X.Type(), f.Args[0]) {
+	if f == nil || len(f.Args) != 2 || !canReadAs(e.X.Type(), f.Args[0]) {
 		return nil, dberr.New(dberr.Internal, "IN by function %d", e.Eq)
 	}
 	if err := checkOperandTypes("IN", e.List, f.Args[1]); err != nil {
@@ -140,8 +140,8 @@ func (k *compiler) inConst(e *In, x Func) Func {
 	}
 }
 
-// quantified compiles X op ANY|ALL (array).
-func (k *compiler) quantified(e *Quantified) (Func, error) {
+// compileQuantified compiles X op ANY|ALL (array).
+func (k *compiler) compileQuantified(e *Quantified) (Func, error) {
 	x, err := k.compile(e.X)
 	if err != nil {
 		return nil, err
@@ -260,7 +260,7 @@ func (k *compiler) rowCtor(e *RowCtor) (Func, error) {
 	}, nil
 }
 
-func (k *compiler) field(e *Field) (Func, error) {
+func (k *compiler) compileField(e *Field) (Func, error) {
 	if e.X.Type().Kind != value.Record {
 		return nil, dberr.New(dberr.WrongObjectType, "column notation applied to type %s, which is not a composite type", value.FormatType(e.X.Type()))
 	}

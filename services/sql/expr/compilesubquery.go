@@ -7,9 +7,9 @@ import (
 	"nodedb.internal/services/sql/value"
 )
 
-// subquery compiles the expression forms of a subplan, which runs through
+// compileSubquery compiles the expression forms of a subplan, which runs through
 // Ctx.Subquery.
-func (k *compiler) subquery(e *Subquery) (Func, error) {
+func (k *compiler) compileSubquery(e *Subquery) (Func, error) {
 	switch e.Kind {
 	case Scalar:
 		return scalarQuery(e), nil

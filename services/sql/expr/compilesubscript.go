@@ -9,9 +9,9 @@ import (
 	"nodedb.internal/services/sql/value/jsonb"
 )
 
-// subscript compiles a[i][j], slices a[l:u], and j['key'] of jsonb. Outside of
+// compileSubscript compiles a[i][j], slices a[l:u], and j['key'] of jsonb. Outside of
 // the bounds, and with a NULL subscript, the result is NULL.
-func (k *compiler) subscript(e *Subscript) (Func, error) {
+func (k *compiler) compileSubscript(e *Subscript) (Func, error) {
 	if t := e.X.Type().Kind; t != value.Array && t != value.JSONB {
 		return nil, dberr.New(dberr.DatatypeMismatch, "cannot subscript type %s because it does not support subscripting", value.FormatType(e.X.Type()))
 	}

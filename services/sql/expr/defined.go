@@ -22,7 +22,7 @@ var unnamedTable = []fn.Def{
 	{withOperandFunc, "with_operand(variadic any) anyelement", "nv", nil},
 	{operandFunc, "operand() anyelement", "v", func(c *Ctx) (value.Value, error) { return c.Operand, nil }},
 	{AsComposite, "as_composite(record, record) record", "", asComposite},
-	{demandFunc, "demand(bool, text) bool", "n", demand},
+	{demandFunc, "demand(bool, text) bool", "n", requireTrue},
 	{demandVisibleFunc, "demand_visible(bool, text) bool", "n", demandVisible},
 }
 

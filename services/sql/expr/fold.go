@@ -10,12 +10,12 @@ import (
 // Fold replaces immutable calls and casts of constants with their values. A subexpression that
 // fails is left unchanged, so that the error is raised only if it is evaluated.
 func Fold(e Expr) (Expr, error) {
-	e, _, err := fold(nil, e)
+	e, _, err := foldConstants(nil, e)
 	return e, err
 }
 
 // FoldAndMeasure is Fold that also returns how many bytes of constants it has added.
-func FoldAndMeasure(e Expr) (_ Expr, added int, _ error) { return fold(nil, e) }
+func FoldAndMeasure(e Expr) (_ Expr, added int, _ error) { return foldConstants(nil, e) }
 
 // maxFolded is how many bytes of constants Fold adds to one expression. It leaves the remaining
 // parts to the execution, which has a memory limit.
@@ -25,11 +25,11 @@ const maxFolded = 16 << 20
 // functions such as now() and current_user, and session-dependent casts. Every expression sent to
 // storage is folded this way first.
 func FoldStable(c *Ctx, e Expr) (Expr, error) {
-	e, _, err := fold(c, e)
+	e, _, err := foldConstants(c, e)
 	return e, err
 }
 
-func fold(c *Ctx, e Expr) (_ Expr, added int, err error) {
+func foldConstants(c *Ctx, e Expr) (_ Expr, added int, err error) {
 	e, err = Rewrite(e, func(x Expr) (Expr, error) {
 		if p, ok := x.(*Param); ok {
 			if c != nil && p.Index < len(c.Params) {
@@ -37,10 +37,10 @@ func fold(c *Ctx, e Expr) (_ Expr, added int, err error) {
 			}
 			return x, nil
 		}
-		if y := simplify(x); y != x {
+		if y := simplifyBranches(x); y != x {
 			return y, nil
 		}
-		if !foldable(c, x) || c == nil && added > maxFolded {
+		if !isFoldable(c, x) || c == nil && added > maxFolded {
 			return x, nil
 		}
 		v, err := evalConst(c, x)
@@ -90,9 +90,9 @@ func (planTimeMemory) Use(n int, what string) error {
 	return nil
 }
 
-// foldable reports whether x can be replaced by its value. If c is nil, the value must hold for
+// isFoldable reports whether x can be replaced by its value. If c is nil, the value must hold for
 // every execution. Otherwise it must hold only for this one.
-func foldable(c *Ctx, x Expr) bool {
+func isFoldable(c *Ctx, x Expr) bool {
 	switch x := x.(type) {
 	case *Const, *Column, *Param, *OuterRef, *Subquery, *And, *Or:
 		return false
@@ -127,9 +127,9 @@ func castIsStable(x *Cast) bool {
 	return ok && p.stable
 }
 
-// simplify removes constant arguments from AND and OR, unreachable branches from CASE, and the
+// simplifyBranches removes constant arguments from AND and OR, unreachable branches from CASE, and the
 // arguments that follow a constant in COALESCE.
-func simplify(x Expr) Expr {
+func simplifyBranches(x Expr) Expr {
 	switch x := x.(type) {
 	case *And:
 		return simplifyLogic(x, x.Args, false)

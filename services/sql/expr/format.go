@@ -12,7 +12,7 @@ import (
 // parse.
 func Format(e Expr) string {
 	var p printer
-	p.expr(e)
+	p.writeExpr(e)
 	return p.b.String()
 }
 
@@ -21,14 +21,14 @@ type printer struct {
 	depth int
 }
 
-func (p *printer) list(es []Expr) { p.join(es, ", ") }
+func (p *printer) writeList(es []Expr) { p.writeJoined(es, ", ") }
 
-func (p *printer) join(es []Expr, sep string) {
+func (p *printer) writeJoined(es []Expr, sep string) {
 	for i, e := range es {
 		if i > 0 {
 			p.b.WriteString(sep)
 		}
-		p.expr(e)
+		p.writeExpr(e)
 	}
 }
 
@@ -42,7 +42,7 @@ func columnName(name string, index int) string {
 	return "#" + strconv.Itoa(index)
 }
 
-func (p *printer) expr(e Expr) {
+func (p *printer) writeExpr(e Expr) {
 	// Very deep or long expressions are elided, because they would be unreadable.
 	if p.depth > 200 || p.b.Len() > 1<<16 {
 		p.b.WriteString("...")
@@ -53,7 +53,7 @@ func (p *printer) expr(e Expr) {
 	switch e := e.(type) {
 	case nil:
 	case *Const:
-		p.constant(e)
+		p.writeConst(e)
 	case *Column:
 		p.b.WriteString(columnName(e.Name, e.Index))
 	case *Param:
@@ -61,48 +61,48 @@ func (p *printer) expr(e Expr) {
 	case *OuterRef:
 		p.b.WriteString(columnName(e.Name, e.Index))
 	case *Call:
-		p.call(e)
+		p.writeCall(e)
 	case *And:
 		p.b.WriteString("(")
-		p.join(e.Args, " AND ")
+		p.writeJoined(e.Args, " AND ")
 		p.b.WriteString(")")
 	case *Or:
 		p.b.WriteString("(")
-		p.join(e.Args, " OR ")
+		p.writeJoined(e.Args, " OR ")
 		p.b.WriteString(")")
 	case *Not:
 		p.b.WriteString("(NOT ")
-		p.expr(e.X)
+		p.writeExpr(e.X)
 		p.b.WriteString(")")
 	case *IsNull:
-		p.postfix(e.X, "IS", e.Negate, "NULL")
+		p.writePostfix(e.X, "IS", e.Negate, "NULL")
 	case *IsBool:
 		want := "UNKNOWN"
 		if !e.Want.IsNull() {
 			want = strings.ToUpper(strconv.FormatBool(e.Want.Bool()))
 		}
-		p.postfix(e.X, "IS", e.Negate, want)
+		p.writePostfix(e.X, "IS", e.Negate, want)
 	case *IsDistinct:
 		p.b.WriteString("(")
-		p.expr(e.L)
+		p.writeExpr(e.L)
 		if e.Negate {
 			p.b.WriteString(" IS NOT DISTINCT FROM ")
 		} else {
 			p.b.WriteString(" IS DISTINCT FROM ")
 		}
-		p.expr(e.R)
+		p.writeExpr(e.R)
 		p.b.WriteString(")")
 	case *Case:
 		p.b.WriteString("CASE")
 		for _, w := range e.Whens {
 			p.b.WriteString(" WHEN ")
-			p.expr(w.Cond)
+			p.writeExpr(w.Cond)
 			p.b.WriteString(" THEN ")
-			p.expr(w.Then)
+			p.writeExpr(w.Then)
 		}
 		if e.Else != nil {
 			p.b.WriteString(" ELSE ")
-			p.expr(e.Else)
+			p.writeExpr(e.Else)
 		}
 		p.b.WriteString(" END")
 	default:
@@ -110,9 +110,9 @@ func (p *printer) expr(e Expr) {
 	}
 }
 
-func (p *printer) postfix(x Expr, is string, negate bool, what string) {
+func (p *printer) writePostfix(x Expr, is string, negate bool, what string) {
 	p.b.WriteString("(")
-	p.expr(x)
+	p.writeExpr(x)
 	p.b.WriteString(" " + is)
 	if negate {
 		p.b.WriteString(" NOT")
@@ -124,68 +124,68 @@ func (p *printer) otherExpr(e Expr) {
 	switch e := e.(type) {
 	case *Cast:
 		p.b.WriteString("(")
-		p.expr(e.X)
+		p.writeExpr(e.X)
 		p.b.WriteString(")::" + value.FormatType(e.To))
 	case *In:
 		p.b.WriteString("(")
-		p.expr(e.X)
+		p.writeExpr(e.X)
 		if e.Negate {
 			p.b.WriteString(" NOT")
 		}
 		p.b.WriteString(" IN (")
-		p.list(e.List)
+		p.writeList(e.List)
 		p.b.WriteString("))")
 	case *Quantified:
 		p.b.WriteString("(")
-		p.expr(e.X)
+		p.writeExpr(e.X)
 		quantifier := "ANY"
 		if e.All {
 			quantifier = "ALL"
 		}
 		p.printf(" %s %s (", operatorName(e.Op), quantifier)
-		p.expr(e.Array)
+		p.writeExpr(e.Array)
 		p.b.WriteString("))")
 	case *Coalesce:
-		p.function("COALESCE", e.Args)
+		p.writeFunction("COALESCE", e.Args)
 	case *MinMax:
 		if e.Greatest {
-			p.function("GREATEST", e.Args)
+			p.writeFunction("GREATEST", e.Args)
 		} else {
-			p.function("LEAST", e.Args)
+			p.writeFunction("LEAST", e.Args)
 		}
 	case *ArrayCtor:
 		p.b.WriteString("ARRAY[")
-		p.list(e.Elems)
+		p.writeList(e.Elems)
 		p.b.WriteString("]")
 	case *RowCtor:
-		p.function("ROW", e.Fields)
+		p.writeFunction("ROW", e.Fields)
 	case *Field:
 		p.b.WriteString("(")
-		p.expr(e.X)
+		p.writeExpr(e.X)
 		p.printf(").f%d", e.Index+1)
 	case *Subscript:
-		p.expr(e.X)
+		p.writeExpr(e.X)
 		for _, x := range e.Index {
 			p.b.WriteString("[")
-			p.expr(x.Lower)
+			p.writeExpr(x.Lower)
 			if x.Slice {
 				p.b.WriteString(":")
 			}
-			p.expr(x.Upper)
+			p.writeExpr(x.Upper)
 			p.b.WriteString("]")
 		}
 	case *Subquery:
-		p.subquery(e)
+		p.writeSubquery(e)
 	}
 }
 
-func (p *printer) function(name string, args []Expr) {
+func (p *printer) writeFunction(name string, args []Expr) {
 	p.b.WriteString(name + "(")
-	p.list(args)
+	p.writeList(args)
 	p.b.WriteString(")")
 }
 
-func (p *printer) subquery(e *Subquery) {
+func (p *printer) writeSubquery(e *Subquery) {
 	name := fmt.Sprintf("SubPlan %d", e.ID)
 	if e.Negate {
 		p.b.WriteString("NOT ")
@@ -195,7 +195,7 @@ func (p *printer) subquery(e *Subquery) {
 		p.b.WriteString("EXISTS(" + name + ")")
 	case InAny, InAll:
 		p.b.WriteString("(")
-		p.list(e.Left)
+		p.writeList(e.Left)
 		op := "="
 		if len(e.Ops) > 0 {
 			op = operatorName(e.Ops[0])
@@ -222,24 +222,24 @@ func operatorName(id FuncID) string {
 	return "?"
 }
 
-func (p *printer) call(e *Call) {
+func (p *printer) writeCall(e *Call) {
 	f := Lookup(e.Func)
 	if f == nil {
-		p.function(fmt.Sprintf("function %d", e.Func), e.Args)
+		p.writeFunction(fmt.Sprintf("function %d", e.Func), e.Args)
 		return
 	}
 	op := OperatorOf(e.Func)
 	if op == nil || !isOperatorFunc(f) {
-		p.function(f.Name, e.Args)
+		p.writeFunction(f.Name, e.Args)
 		return
 	}
 	p.b.WriteString("(")
 	if len(e.Args) == 2 {
-		p.expr(e.Args[0])
+		p.writeExpr(e.Args[0])
 		p.b.WriteString(" ")
 	}
 	p.b.WriteString(op.Name + " ")
-	p.expr(e.Args[len(e.Args)-1])
+	p.writeExpr(e.Args[len(e.Args)-1])
 	p.b.WriteString(")")
 }
 
@@ -254,9 +254,9 @@ func isOperatorFunc(f *Overload) bool {
 	return true
 }
 
-// constant prints int4 and boolean values bare. Other values are quoted and followed by a cast,
+// writeConst prints int4 and boolean values bare. Other values are quoted and followed by a cast,
 // unless their type is unknown.
-func (p *printer) constant(e *Const) {
+func (p *printer) writeConst(e *Const) {
 	if e.Value.IsNull() {
 		p.b.WriteString("NULL")
 		if !isUnknown(e.Typ) && e.Typ.Kind != value.Text {

@@ -61,7 +61,7 @@ func FuzzLanguages(f *testing.F) {
 // callByID calls the built-in function with the given OID.
 func callByID(c *Ctx, id FuncID, args ...value.Value) (value.Value, error) {
 	f := Lookup(id)
-	call, err := f.caller(f.Args, f.Ret)
+	call, err := f.sliceCaller(f.Args, f.Ret)
 	if err != nil {
 		return null, err
 	}

@@ -254,11 +254,11 @@ func (g *goldenCase) eval() string {
 		}
 		args[i] = c
 	}
-	b, err := unify(declared(f, len(args)), types)
+	b, err := unifyPolymorphic(declared(f, len(args)), types)
 	if err != nil {
 		return goldenError(err)
 	}
-	ret, err := b.actual(f.Ret)
+	ret, err := b.resolveType(f.Ret)
 	if err != nil {
 		return goldenError(err)
 	}

@@ -148,12 +148,12 @@ func (a *aggregateCase) call(t *testing.T) *AggCall {
 			args[j] = &Const{Value: v, Typ: types[j]}
 		}
 	}
-	b, err := unify(a.f.Args, types)
+	b, err := unifyPolymorphic(a.f.Args, types)
 	if err != nil {
 		t.Fatal(err)
 	}
 	r := Resolution{Func: a.f, ArgTypes: types, PackFrom: -1}
-	if r.Ret, err = b.actual(a.f.Ret); err != nil {
+	if r.Ret, err = b.resolveType(a.f.Ret); err != nil {
 		t.Fatal(err)
 	}
 	var order []SortKey

@@ -58,7 +58,7 @@ func GuardOf(e Expr) (Expr, uint32) {
 	return nil, 0
 }
 
-func (k *compiler) guard(e *Call) (Func, error) {
+func (k *compiler) compileGuard(e *Call) (Func, error) {
 	if len(e.Args) < guardHead || (len(e.Args)-guardHead)%2 != 0 {
 		return nil, dberr.New(dberr.Internal, "the guard of a domain has %d arguments", len(e.Args))
 	}

@@ -71,7 +71,7 @@ var collationFor = fn.Typed(func(args []value.Type, _ value.Type) any {
 	}
 })
 
-func visible(k value.Kind) fn.F1 {
+func visibilityFunc(k value.Kind) fn.F1 {
 	return func(c *Ctx, oid value.Value) (value.Value, error) {
 		if c.Catalog == nil {
 			return null, fn.ErrNoSession("visibility of objects")
@@ -90,10 +90,10 @@ func visible(k value.Kind) fn.F1 {
 	}
 }
 
-// definition returns a function that fetches the definition of an object from the catalog. Its
+// definitionFunc returns a function that fetches the definition of an object from the catalog. Its
 // first argument is the object's OID. A following integer selects a column, and a boolean requests
 // pretty-printing.
-func definition(function string) fn.FN {
+func definitionFunc(function string) fn.FN {
 	return func(c *Ctx, args []value.Value) (value.Value, error) {
 		if c.Catalog == nil {
 			return null, fn.ErrNoSession(function + "()")
@@ -278,8 +278,8 @@ func vectorTypeNames(c *Ctx, v value.Value) (value.Value, error) {
 	return value.NewText(strings.Join(names, ", ")), nil
 }
 
-// options implements pg_options_to_table, which splits name=value pairs.
-func options(_ *Ctx, args []value.Value) (Rows, error) {
+// optionsToTable implements pg_options_to_table, which splits name=value pairs.
+func optionsToTable(_ *Ctx, args []value.Value) (Rows, error) {
 	return &optionRows{value.ArrayElems(args[0], nil)}, nil
 }
 

@@ -17,7 +17,7 @@ func Demand(cond Expr, message string) Expr {
 	return &Call{Func: demandFunc, Args: []Expr{cond, &Const{Value: text, Typ: text.Type()}}, Typ: value.Of(value.Bool)}
 }
 
-func demand(_ *Ctx, args []value.Value) (value.Value, error) {
+func requireTrue(_ *Ctx, args []value.Value) (value.Value, error) {
 	if !args[0].IsTrue() {
 		return null, dberr.New(dberr.InsufficientPrivilege, "%s", args[1].Str())
 	}

@@ -32,10 +32,10 @@ func elementOf(t value.Type) (value.Type, bool) {
 	return value.Type{}, false
 }
 
-// unify resolves the polymorphic types in declared from the actual argument types. Arguments
+// unifyPolymorphic resolves the polymorphic types in declared from the actual argument types. Arguments
 // declared as anyelement or anyarray must all have the same element type. Arguments declared as
 // anycompatible or anycompatiblearray must be castable to a common type.
-func unify(declared, actual []value.Type) (binding, error) {
+func unifyPolymorphic(declared, actual []value.Type) (binding, error) {
 	var b binding
 	var common []value.Type
 	sawCompatible, nonArray := false, false
@@ -116,8 +116,8 @@ func unify(declared, actual []value.Type) (binding, error) {
 	return b, nil
 }
 
-// actual returns the type that t resolves to in this call, or t itself if it is not polymorphic.
-func (b *binding) actual(t value.Type) (value.Type, error) {
+// resolveType returns the type that t resolves to in this call, or t itself if it is not polymorphic.
+func (b *binding) resolveType(t value.Type) (value.Type, error) {
 	if !isPolymorphic(t) {
 		return t, nil
 	}

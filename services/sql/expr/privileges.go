@@ -5,8 +5,8 @@ import (
 	"nodedb.internal/services/sql/value"
 )
 
-// privileges returns the catalog's privilege interface, or an error if it has none.
-func privileges(c *Ctx) (fn.Privileges, error) {
+// catalogPrivileges returns the catalog's privilege interface, or an error if it has none.
+func catalogPrivileges(c *Ctx) (fn.Privileges, error) {
 	if p, ok := c.Catalog.(fn.Privileges); ok {
 		return p, nil
 	}
@@ -16,7 +16,7 @@ func privileges(c *Ctx) (fn.Privileges, error) {
 // withPrivileges wraps a function that needs the catalog's privilege interface.
 func withPrivileges(ask func(p fn.Privileges, args []value.Value) (value.Value, error)) fn.FN {
 	return func(c *Ctx, args []value.Value) (value.Value, error) {
-		p, err := privileges(c)
+		p, err := catalogPrivileges(c)
 		if err != nil {
 			return null, err
 		}
@@ -54,7 +54,7 @@ var (
 )
 
 func explodeACL(c *Ctx, args []value.Value) (Rows, error) {
-	p, err := privileges(c)
+	p, err := catalogPrivileges(c)
 	if err != nil {
 		return nil, err
 	}

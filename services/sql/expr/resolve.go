@@ -49,20 +49,20 @@ type candidate struct {
 // ResolveFunc finds the overload of name for the given argument types, following PostgreSQL's rules
 // (manual section 10.3). A literal or parameter whose type is not yet determined has kind Unknown.
 func ResolveFunc(name string, args []value.Type, shape CallShape) (Resolution, error) {
-	args = bare(args)
+	args = stripTypmods(args)
 	var cands []candidate
 	for _, f := range catalogue().byName[name] {
 		if shape.Kind != 0 && f.Kind != shape.Kind {
 			continue
 		}
-		if c, ok := f.candidate(len(args), shape); ok {
+		if c, ok := f.matchCall(len(args), shape); ok {
 			cands = append(cands, c)
 		}
 	}
 	cands = preferFixed(cands)
 	for i := range cands {
 		if slices.Equal(cands[i].args, args) {
-			return cands[i].resolution(args)
+			return cands[i].buildResolution(args)
 		}
 	}
 	if len(args) == 1 && len(shape.Names) == 0 && !shape.Variadic {
@@ -82,7 +82,7 @@ func ResolveFunc(name string, args []value.Type, shape CallShape) (Resolution, e
 		return Resolution{}, dberr.New(dberr.AmbiguousFunction, "function %s(%s) is not unique", name, typeList(args, shape)).
 			WithHint("Could not choose a best candidate function. You might need to add explicit type casts.")
 	}
-	return best.resolution(args)
+	return best.buildResolution(args)
 }
 
 // ResolveOperator finds the operator for the given operand types (PostgreSQL manual, section 10.2).
@@ -105,7 +105,7 @@ func ResolveOperator(op string, left, right value.Type) (Resolution, error) {
 	for _, o := range named {
 		if f := Lookup(o.Func); slices.Equal(f.Args, exact) && !isUnknown(exact[0]) {
 			c := candidate{f: f, args: f.Args, packFrom: -1}
-			return c.resolution(args)
+			return c.buildResolution(args)
 		}
 	}
 	var cands []candidate
@@ -116,7 +116,7 @@ func ResolveOperator(op string, left, right value.Type) (Resolution, error) {
 	}
 	best, n := selectCandidate(cands, args)
 	if n == 1 {
-		return best.resolution(args)
+		return best.buildResolution(args)
 	}
 	text := op + " " + value.FormatType(args[len(args)-1])
 	if len(args) == 2 {
@@ -143,7 +143,7 @@ func preferFixed(cands []candidate) []candidate {
 	})
 }
 
-func bare(ts []value.Type) []value.Type {
+func stripTypmods(ts []value.Type) []value.Type {
 	out := make([]value.Type, len(ts))
 	for i, t := range ts {
 		out[i] = t.Bare()
@@ -190,11 +190,11 @@ func castFunction(from, to value.Type) bool {
 	return ok && (p.relabel || p.io && from.Kind != value.Record)
 }
 
-// candidate matches f to a call with n arguments.
-func (f *Overload) candidate(n int, shape CallShape) (candidate, bool) {
+// matchCall matches f to a call with n arguments.
+func (f *Overload) matchCall(n int, shape CallShape) (candidate, bool) {
 	c := candidate{f: f, packFrom: -1}
 	if len(shape.Names) > 0 {
-		return f.named(n, shape)
+		return f.matchNamedCall(n, shape)
 	}
 	last := len(f.Args) - 1
 	if f.Variadic && !shape.Variadic && n >= len(f.Args) {
@@ -239,8 +239,8 @@ func variadicElem(t value.Type) value.Type {
 	return t.ElemType()
 }
 
-// named matches f to a call with named arguments, such as f(1, b => 2).
-func (f *Overload) named(n int, shape CallShape) (candidate, bool) {
+// matchNamedCall matches f to a call with named arguments, such as f(1, b => 2).
+func (f *Overload) matchNamedCall(n int, shape CallShape) (candidate, bool) {
 	c := candidate{f: f, packFrom: -1, args: make([]value.Type, n), order: make([]int, len(f.Args))}
 	positional := n - len(shape.Names)
 	if n > len(f.Args) || len(f.ArgNames) == 0 || f.Variadic {
@@ -272,7 +272,7 @@ func (f *Overload) named(n int, shape CallShape) (candidate, bool) {
 func selectCandidate(cands []candidate, args []value.Type) (*candidate, int) {
 	var fit []*candidate
 	for i := range cands {
-		if cands[i].accepts(args) {
+		if cands[i].acceptsArgs(args) {
 			fit = append(fit, &cands[i])
 		}
 	}
@@ -285,8 +285,8 @@ func selectCandidate(cands []candidate, args []value.Type) (*candidate, int) {
 	return fit[0], min(len(fit), 2)
 }
 
-// accepts reports whether every argument converts implicitly.
-func (c *candidate) accepts(args []value.Type) bool {
+// acceptsArgs reports whether every argument converts implicitly.
+func (c *candidate) acceptsArgs(args []value.Type) bool {
 	generic := false
 	for i, t := range c.args {
 		if isPolymorphic(t) {
@@ -298,7 +298,7 @@ func (c *candidate) accepts(args []value.Type) bool {
 	if !generic {
 		return true
 	}
-	_, err := unify(c.args, args)
+	_, err := unifyPolymorphic(c.args, args)
 	return err == nil
 }
 
@@ -372,7 +372,7 @@ func narrowCandidates(cands []*candidate, args []value.Type) []*candidate {
 	}
 	var kept []*candidate
 	for _, c := range cands {
-		if c.accepts(same) {
+		if c.acceptsArgs(same) {
 			kept = append(kept, c)
 		}
 	}
@@ -434,19 +434,19 @@ func isPreferred(t value.Type) bool {
 	return false
 }
 
-func (c *candidate) resolution(args []value.Type) (Resolution, error) {
+func (c *candidate) buildResolution(args []value.Type) (Resolution, error) {
 	r := Resolution{Func: c.f, PackFrom: c.packFrom, Order: c.order, Spread: c.spread, Ret: c.f.Ret}
-	b, err := unify(c.args, args)
+	b, err := unifyPolymorphic(c.args, args)
 	if err != nil {
 		return Resolution{}, err
 	}
 	r.ArgTypes = make([]value.Type, len(args))
 	for i, t := range c.args {
-		if r.ArgTypes[i], err = b.actual(t); err != nil {
+		if r.ArgTypes[i], err = b.resolveType(t); err != nil {
 			return Resolution{}, err
 		}
 	}
-	r.Ret, err = b.actual(c.f.Ret)
+	r.Ret, err = b.resolveType(c.f.Ret)
 	return r, err
 }
 
