@@ -33,15 +33,15 @@ func (h *hyperloglog) Add(_ *fn.Ctx, args []value.Value) error {
 	if h.registers == nil {
 		h.registers = make([]byte, hllRegisters)
 	}
-	x := mix(value.Hash(0, args[0]))
+	x := mixHash(value.Hash(0, args[0]))
 	i := x >> (64 - hllBits)
 	rank := byte(bits.LeadingZeros64(x<<hllBits|1<<(hllBits-1)) + 1)
 	h.registers[i] = max(h.registers[i], rank)
 	return nil
 }
 
-// mix spreads the bits of a hash (the finalizer of MurmurHash3).
-func mix(x uint64) uint64 {
+// mixHash spreads the bits of a hash (the finalizer of MurmurHash3).
+func mixHash(x uint64) uint64 {
 	x ^= x >> 33
 	x *= 0xff51afd7ed558ccd
 	x ^= x >> 33

@@ -50,7 +50,7 @@ func (s *orderedSet) Add(_ *fn.Ctx, args []value.Value) error {
 func (s *orderedSet) Size() int { return 128 + s.size }
 
 func (s *orderedSet) Final(c *fn.Ctx) (value.Value, error) {
-	fractions, list, err := s.fractions()
+	fractions, list, err := s.readFractions()
 	if err != nil {
 		return null, err
 	}
@@ -76,7 +76,7 @@ func (s *orderedSet) Final(c *fn.Ctx) (value.Value, error) {
 			out[i] = s.vals[max(int(math.Ceil(f*float64(len(s.vals)))), 1)-1]
 			continue
 		}
-		if out[i], err = s.continuous(f); err != nil {
+		if out[i], err = s.continuousPercentile(f); err != nil {
 			return null, err
 		}
 	}
@@ -90,9 +90,9 @@ func (s *orderedSet) Final(c *fn.Ctx) (value.Value, error) {
 	return out[0], nil
 }
 
-// fractions reads the direct argument of a percentile aggregate. A NULL fraction is returned as
+// readFractions reads the direct argument of a percentile aggregate. A NULL fraction is returned as
 // NaN.
-func (s *orderedSet) fractions() (fs []float64, list bool, err error) {
+func (s *orderedSet) readFractions() (fs []float64, list bool, err error) {
 	if s.name == "mode" {
 		return nil, false, nil
 	}
@@ -127,9 +127,9 @@ func (s *orderedSet) mode(order func(a, b value.Value) int) value.Value {
 	return best
 }
 
-// continuous computes percentile_cont by interpolating between the two values on either side of
+// continuousPercentile computes percentile_cont by interpolating between the two values on either side of
 // fraction f.
-func (s *orderedSet) continuous(f float64) (value.Value, error) {
+func (s *orderedSet) continuousPercentile(f float64) (value.Value, error) {
 	at := f * float64(len(s.vals)-1)
 	lo, hi := int(math.Floor(at)), int(math.Ceil(at))
 	a, b := s.vals[lo], s.vals[hi]

@@ -78,7 +78,7 @@ func (r *rate) addCounter(c counter) {
 	r.counters = append(r.counters, c)
 }
 
-func (r *rate) sum() value.Value {
+func (r *rate) totalRate() value.Value {
 	total, found := r.merged, r.hasMerged
 	for i := range r.counters {
 		if c := &r.counters[i]; c.lastTime > c.firstTime {
@@ -93,8 +93,8 @@ func (r *rate) sum() value.Value {
 }
 
 func (r *rate) PartialTypes() []value.Type                    { return fn.Types(value.Float8) }
-func (r *rate) AppendPartial(dst []value.Value) []value.Value { return append(dst, r.sum()) }
-func (r *rate) Final(*fn.Ctx) (value.Value, error)            { return r.sum(), nil }
+func (r *rate) AppendPartial(dst []value.Value) []value.Value { return append(dst, r.totalRate()) }
+func (r *rate) Final(*fn.Ctx) (value.Value, error)            { return r.totalRate(), nil }
 func (r *rate) Size() int                                     { return 64 + 48*cap(r.counters) + 32*len(r.index) }
 func (r *rate) Grows()                                        {}
 
