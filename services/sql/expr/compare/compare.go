@@ -82,9 +82,9 @@ const (
 // Ordered returns the comparison op for values that value.Compare can order.
 func Ordered(op Op) Func { return Func{op, ByValue} }
 
-// order returns the ordering function for the class. ByMoment depends on the session and is handled
+// orderFunc returns the ordering function for the class. ByMoment depends on the session and is handled
 // by Moment instead.
-func (as class) order() func(a, b value.Value) int {
+func (as class) orderFunc() func(a, b value.Value) int {
 	switch as {
 	case ByInt:
 		return func(a, b value.Value) int { return Ints(a.Int(), b.Int()) }
@@ -124,7 +124,7 @@ func (k Func) Test() func(a, b value.Value) bool {
 			return func(a, b value.Value) bool { return a.Str() != b.Str() }
 		}
 	}
-	order, op := k.As.order(), k.Op
+	order, op := k.As.orderFunc(), k.Op
 	return func(a, b value.Value) bool { return op.Holds(order(a, b)) }
 }
 
@@ -159,14 +159,14 @@ func (k Func) Moment(c *fn.Ctx, a, b value.Value) (value.Value, error) {
 func Order(t value.Type) func(a, b value.Value) int {
 	switch t.Kind {
 	case value.Float4, value.Float8:
-		return ByFloat.order()
+		return ByFloat.orderFunc()
 	case value.Bpchar:
-		return ByBpchar.order()
+		return ByBpchar.orderFunc()
 	case value.Text, value.Varchar, value.Name, value.Bytea, value.UUID:
-		return ByString.order()
+		return ByString.orderFunc()
 	}
 	if t.Kind.IsFixed() {
-		return ByInt.order()
+		return ByInt.orderFunc()
 	}
 	return value.Compare
 }
