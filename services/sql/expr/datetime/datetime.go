@@ -24,7 +24,7 @@ func swapArgs(f any) any {
 	panic("expr: exchange of another shape")
 }
 
-func always(value.Value) bool { return true }
+func alwaysTrue(value.Value) bool { return true }
 
 func addDays(sign int64) fn.Try2 {
 	return func(d, n value.Value) (value.Value, error) { return temporal.AddDays(d, sign*n.Int()) }
@@ -64,30 +64,30 @@ func intervalDiv(a, f value.Value) (value.Value, error) {
 	return temporal.IntervalDiv(a, f.Float())
 }
 
-// now returns a clock reading as a timestamptz.
-func now(t time.Time) (value.Value, error) { return value.FromTime(value.Timestamptz, t) }
+// toTimestamptz returns a clock reading as a timestamptz.
+func toTimestamptz(t time.Time) (value.Value, error) { return value.FromTime(value.Timestamptz, t) }
 
 func txnTime(c *fn.Ctx) (value.Value, error) {
 	if c.TxnTime.IsZero() {
 		return null, dberr.New(dberr.Internal, "the transaction timestamp is not available in this context")
 	}
-	return now(c.TxnTime)
+	return toTimestamptz(c.TxnTime)
 }
 
 func stmtTime(c *fn.Ctx) (value.Value, error) {
 	if c.StmtTime.IsZero() {
 		return txnTime(c)
 	}
-	return now(c.StmtTime)
+	return toTimestamptz(c.StmtTime)
 }
 
-func clockTime(*fn.Ctx) (value.Value, error) { return now(clock.Now()) }
+func clockTime(*fn.Ctx) (value.Value, error) { return toTimestamptz(clock.Now()) }
 
 func timeOfDay(c *fn.Ctx) (value.Value, error) {
-	return value.NewText(clock.Now().In(zone(c)).Format("Mon Jan 02 15:04:05.000000 2006 MST")), nil
+	return value.NewText(clock.Now().In(sessionZone(c)).Format("Mon Jan 02 15:04:05.000000 2006 MST")), nil
 }
 
-func zone(c *fn.Ctx) *time.Location {
+func sessionZone(c *fn.Ctx) *time.Location {
 	if c.Env == nil || c.Env.Zone == nil {
 		return time.UTC
 	}

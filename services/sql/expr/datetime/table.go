@@ -78,7 +78,7 @@ var Functions = []fn.Def{
 	{1373, "isfinite(date) bool", "", value.IsFinite},
 	{2048, "isfinite(timestamp) bool", "", value.IsFinite},
 	{1389, "isfinite(timestamptz) bool", "", value.IsFinite},
-	{1390, "isfinite(interval) bool", "", always},
+	{1390, "isfinite(interval) bool", "", alwaysTrue},
 	{1158, "to_timestamp(float8) timestamptz", "", toTimestampEpoch},
 	{2021, "date_part(text, timestamp) float8", "", datePart},
 	{6202, "extract(text, timestamp) numeric", "", extract},
