@@ -19,11 +19,11 @@ var Functions = []fn.Def{
 	{3511, "enum_gt(anyenum, anyenum) bool", "", comparison(compare.GT)},
 	{3512, "enum_le(anyenum, anyenum) bool", "", comparison(compare.LE)},
 	{3513, "enum_ge(anyenum, anyenum) bool", "", comparison(compare.GE)},
-	{3514, "enum_cmp(anyenum, anyenum) int4", "", order},
-	{3528, "enum_first(anyenum) anyenum", "sn", end(false)},
-	{3529, "enum_last(anyenum) anyenum", "sn", end(true)},
-	{3530, "enum_range(anyenum, anyenum) anyarray", "sn", fn.Typed(between)},
-	{3531, "enum_range(anyenum) anyarray", "sn", fn.Typed(between)},
+	{3514, "enum_cmp(anyenum, anyenum) int4", "", compareEnums},
+	{3528, "enum_first(anyenum) anyenum", "sn", firstOrLast(false)},
+	{3529, "enum_last(anyenum) anyenum", "sn", firstOrLast(true)},
+	{3530, "enum_range(anyenum, anyenum) anyarray", "sn", fn.Typed(enumRange)},
+	{3531, "enum_range(anyenum) anyarray", "sn", fn.Typed(enumRange)},
 }
 
 // Operators lists the comparison operators for enums.
@@ -38,19 +38,19 @@ var Operators = []fn.Operator{
 
 func comparison(op compare.Op) compare.Func { return compare.Func{Op: op, As: compare.ByInt} }
 
-func order(a, b value.Value) value.Value { return fn.Int4(compare.Ints(a.Int(), b.Int())) }
+func compareEnums(a, b value.Value) value.Value { return fn.Int4(compare.Ints(a.Int(), b.Int())) }
 
-func labels(c *fn.Ctx, t value.Type) ([]value.Value, error) {
+func lookupLabels(c *fn.Ctx, t value.Type) ([]value.Value, error) {
 	if c.Types == nil {
 		return nil, fn.ErrNoSession("the range of an enum")
 	}
 	return c.Types.Labels(t.Ref), nil
 }
 
-func end(last bool) fn.Typed {
+func firstOrLast(last bool) fn.Typed {
 	return func(_ []value.Type, t value.Type) any {
 		return func(c *fn.Ctx, _ value.Value) (value.Value, error) {
-			switch all, err := labels(c, t); {
+			switch all, err := lookupLabels(c, t); {
 			case err != nil:
 				return value.Value{}, err
 			case len(all) == 0:
@@ -64,11 +64,11 @@ func end(last bool) fn.Typed {
 	}
 }
 
-// between implements enum_range. A NULL bound is open, and the one-argument form returns all
+// enumRange implements enum_range. A NULL bound is open, and the one-argument form returns all
 // values.
-func between(types []value.Type, _ value.Type) any {
+func enumRange(types []value.Type, _ value.Type) any {
 	return func(c *fn.Ctx, bounds []value.Value) (value.Value, error) {
-		all, err := labels(c, types[0])
+		all, err := lookupLabels(c, types[0])
 		if len(bounds) == 2 {
 			all = slices.DeleteFunc(all, func(v value.Value) bool {
 				return !bounds[0].IsNull() && v.Int() < bounds[0].Int() || !bounds[1].IsNull() && v.Int() > bounds[1].Int()
