@@ -38,7 +38,7 @@ func hashNamed(name value.Value) (func() hash.Hash, error) {
 	return nil, dberr.New(dberr.InvalidParameterValue, "Cannot use \"%s\": No such hash algorithm", name.Str())
 }
 
-func sum(h hash.Hash, data string) []byte {
+func hashString(h hash.Hash, data string) []byte {
 	h.Write([]byte(data))
 	return h.Sum(nil)
 }
@@ -48,7 +48,7 @@ func digest(data, name value.Value) (value.Value, error) {
 	if err != nil {
 		return value.Value{}, err
 	}
-	return value.NewString(value.Bytea, string(sum(h(), data.Str()))), nil
+	return value.NewString(value.Bytea, string(hashString(h(), data.Str()))), nil
 }
 
 func keyedDigest(data, key, name value.Value) (value.Value, error) {
@@ -56,7 +56,7 @@ func keyedDigest(data, key, name value.Value) (value.Value, error) {
 	if err != nil {
 		return value.Value{}, err
 	}
-	return value.NewString(value.Bytea, string(sum(hmac.New(h, []byte(key.Str())), data.Str()))), nil
+	return value.NewString(value.Bytea, string(hashString(hmac.New(h, []byte(key.Str())), data.Str()))), nil
 }
 
 const maxRandom = 1024
@@ -65,10 +65,10 @@ func randomBytes(_ *fn.Ctx, n value.Value) (value.Value, error) {
 	if n.Int() < 1 || n.Int() > maxRandom {
 		return value.Value{}, dberr.New(dberr.InvalidParameterValue, "Length not in range")
 	}
-	return value.NewString(value.Bytea, string(random(int(n.Int())))), nil
+	return value.NewString(value.Bytea, string(generateRandom(int(n.Int())))), nil
 }
 
-func random(n int) []byte {
+func generateRandom(n int) []byte {
 	b := make([]byte, n)
 	rand.Read(b)
 	return b

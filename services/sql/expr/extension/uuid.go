@@ -13,32 +13,34 @@ import (
 
 // uuidFunctions follow RFC 9562.
 var uuidFunctions = []fn.Def{
-	{20220, "uuid_nil() uuid", "", fixed("00000000-0000-0000-0000-000000000000")},
-	{20221, "uuid_ns_dns() uuid", "", fixed("6ba7b810-9dad-11d1-80b4-00c04fd430c8")},
-	{20222, "uuid_ns_url() uuid", "", fixed("6ba7b811-9dad-11d1-80b4-00c04fd430c8")},
-	{20223, "uuid_ns_oid() uuid", "", fixed("6ba7b812-9dad-11d1-80b4-00c04fd430c8")},
-	{20224, "uuid_ns_x500() uuid", "", fixed("6ba7b814-9dad-11d1-80b4-00c04fd430c8")},
-	{20225, "uuid_generate_v1() uuid", "v", timed},
-	{20226, "uuid_generate_v1mc() uuid", "v", timed},
-	{20227, "uuid_generate_v3(namespace uuid, name text) uuid", "", hashed(3, md5.New)},
-	{20228, "uuid_generate_v4() uuid", "v", func(*fn.Ctx) (value.Value, error) { return newUUID(4, random(16)), nil }},
-	{20229, "uuid_generate_v5(namespace uuid, name text) uuid", "", hashed(5, sha1.New)},
+	{20220, "uuid_nil() uuid", "", constantUUID("00000000-0000-0000-0000-000000000000")},
+	{20221, "uuid_ns_dns() uuid", "", constantUUID("6ba7b810-9dad-11d1-80b4-00c04fd430c8")},
+	{20222, "uuid_ns_url() uuid", "", constantUUID("6ba7b811-9dad-11d1-80b4-00c04fd430c8")},
+	{20223, "uuid_ns_oid() uuid", "", constantUUID("6ba7b812-9dad-11d1-80b4-00c04fd430c8")},
+	{20224, "uuid_ns_x500() uuid", "", constantUUID("6ba7b814-9dad-11d1-80b4-00c04fd430c8")},
+	{20225, "uuid_generate_v1() uuid", "v", timeBasedUUID},
+	{20226, "uuid_generate_v1mc() uuid", "v", timeBasedUUID},
+	{20227, "uuid_generate_v3(namespace uuid, name text) uuid", "", nameBasedUUID(3, md5.New)},
+	{20228, "uuid_generate_v4() uuid", "v", func(*fn.Ctx) (value.Value, error) { return newUUID(4, generateRandom(16)), nil }},
+	{20229, "uuid_generate_v5(namespace uuid, name text) uuid", "", nameBasedUUID(5, sha1.New)},
 }
 
-func fixed(text string) fn.F0 {
+func constantUUID(text string) fn.F0 {
 	return func(*fn.Ctx) (value.Value, error) { return value.Parse(value.Of(value.UUID), text, nil) }
 }
 
-func hashed(version byte, h func() hash.Hash) fn.Pure2 {
-	return func(space, name value.Value) value.Value { return newUUID(version, sum(h(), space.Str()+name.Str())) }
+func nameBasedUUID(version byte, h func() hash.Hash) fn.Pure2 {
+	return func(space, name value.Value) value.Value {
+		return newUUID(version, hashString(h(), space.Str()+name.Str()))
+	}
 }
 
 // gregorian is the number of 100 ns ticks from 1582-10-15 to the Unix epoch.
 const gregorian = 122192928000000000
 
-// timed generates a version 1 UUID, using a random multicast address instead of the MAC address.
-func timed(*fn.Ctx) (value.Value, error) {
-	b, ticks := random(16), uint64(clock.Now().UnixNano()/100+gregorian)
+// timeBasedUUID generates a version 1 UUID, using a random multicast address instead of the MAC address.
+func timeBasedUUID(*fn.Ctx) (value.Value, error) {
+	b, ticks := generateRandom(16), uint64(clock.Now().UnixNano()/100+gregorian)
 	binary.BigEndian.PutUint64(b, ticks<<32|ticks>>32&0xffff<<16|ticks>>48)
 	b[10] |= 3
 	return newUUID(1, b), nil
