@@ -134,9 +134,9 @@ func unquoteJSON(s string) string {
 	return value.JSONRoot(v).Str()
 }
 
-// each calls visit for each member of an object or element of an array, in order, until visit
+// forEachMember calls visit for each member of an object or element of an array, in order, until visit
 // returns false. A json object may have duplicate keys.
-func (d jsonDoc) each(visit func(key string, x jsonDoc) bool) {
+func (d jsonDoc) forEachMember(visit func(key string, x jsonDoc) bool) {
 	kind := d.kind()
 	if d.binary {
 		for i := range d.node.Len() {
@@ -227,7 +227,7 @@ func (d jsonDoc) field(key string) jsonDoc {
 		return jsonDoc{node: d.node.Field(key), binary: true}
 	}
 	var found jsonDoc
-	d.each(func(k string, x jsonDoc) bool {
+	d.forEachMember(func(k string, x jsonDoc) bool {
 		if k == key {
 			found = x
 		}
@@ -241,7 +241,7 @@ func (d jsonDoc) length() int {
 		return d.node.Len()
 	}
 	n := 0
-	d.each(func(string, jsonDoc) bool { n++; return true })
+	d.forEachMember(func(string, jsonDoc) bool { n++; return true })
 	return n
 }
 
@@ -261,7 +261,7 @@ func (d jsonDoc) elem(i int64) jsonDoc {
 	}
 	var found jsonDoc
 	n := int64(0)
-	d.each(func(_ string, x jsonDoc) bool {
+	d.forEachMember(func(_ string, x jsonDoc) bool {
 		if n == i {
 			found = x
 		}
@@ -271,8 +271,8 @@ func (d jsonDoc) elem(i int64) jsonDoc {
 	return found
 }
 
-// path returns the node at path. Each step is an object key or, in an array, an index.
-func (d jsonDoc) path(path []string) jsonDoc {
+// followPath returns the node at path. Each step is an object key or, in an array, an index.
+func (d jsonDoc) followPath(path []string) jsonDoc {
 	for _, p := range path {
 		switch d.kind() {
 		case value.NodeObject:

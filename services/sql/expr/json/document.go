@@ -38,11 +38,11 @@ func rowETag(record value.Value) value.Value {
 // jsonbMergePatch applies a JSON merge patch (RFC 7396).
 func jsonbMergePatch(target, patch value.Value) (value.Value, error) {
 	var b value.JSONBuilder
-	merge(&b, value.JSONRoot(target), value.JSONRoot(patch))
+	applyMergePatch(&b, value.JSONRoot(target), value.JSONRoot(patch))
 	return b.Done()
 }
 
-func merge(b *value.JSONBuilder, target, patch value.Node) {
+func applyMergePatch(b *value.JSONBuilder, target, patch value.Node) {
 	if patch.Kind() != value.NodeObject {
 		b.Node(patch)
 		return
@@ -60,7 +60,7 @@ func merge(b *value.JSONBuilder, target, patch value.Node) {
 	for i := range patch.Len() {
 		if patch.Val(i).Kind() != value.NodeNull {
 			b.Key(patch.Key(i))
-			merge(b, target.Field(patch.Key(i)), patch.Val(i))
+			applyMergePatch(b, target.Field(patch.Key(i)), patch.Val(i))
 		}
 	}
 	b.End()

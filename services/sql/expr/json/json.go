@@ -49,7 +49,7 @@ func jsonPath(_ *fn.Ctx, v, path value.Value) (value.Value, error) {
 		return null, nil
 	}
 	d, err := openJSONDoc(v)
-	return d.path(p).value(), err
+	return d.followPath(p).value(), err
 }
 
 func jsonPathText(_ *fn.Ctx, v, path value.Value) (value.Value, error) {
@@ -58,7 +58,7 @@ func jsonPathText(_ *fn.Ctx, v, path value.Value) (value.Value, error) {
 		return null, nil
 	}
 	d, err := openJSONDoc(v)
-	return d.path(p).asText(), err
+	return d.followPath(p).asText(), err
 }
 
 func jsonArrayLength(v value.Value) (value.Value, error) {
@@ -92,7 +92,7 @@ func stripNulls(b *strings.Builder, d jsonDoc) {
 	switch d.kind() {
 	case value.NodeObject:
 		b.WriteByte('{')
-		d.each(func(key string, x jsonDoc) bool {
+		d.forEachMember(func(key string, x jsonDoc) bool {
 			if x.kind() == value.NodeNull {
 				return true
 			}
@@ -108,7 +108,7 @@ func stripNulls(b *strings.Builder, d jsonDoc) {
 		b.WriteByte('}')
 	case value.NodeArray:
 		b.WriteByte('[')
-		d.each(func(_ string, x jsonDoc) bool {
+		d.forEachMember(func(_ string, x jsonDoc) bool {
 			if !first {
 				b.WriteByte(',')
 			}
@@ -128,11 +128,11 @@ func stripNulls(b *strings.Builder, d jsonDoc) {
 	}
 }
 
-// collect visits the members of d for a caller that keeps them all. It stops when the execution ends
+// collectMembers visits the members of d for a caller that keeps them all. It stops when the execution ends
 // or has no memory for more.
-func (d jsonDoc) collect(c *fn.Ctx, keep func(key string, x jsonDoc)) (err error) {
+func (d jsonDoc) collectMembers(c *fn.Ctx, keep func(key string, x jsonDoc)) (err error) {
 	count := 0
-	d.each(func(key string, x jsonDoc) bool {
+	d.forEachMember(func(key string, x jsonDoc) bool {
 		keep(key, x)
 		if count++; count%1024 == 0 {
 			err = c.More(count)
@@ -175,7 +175,7 @@ func jsonEach(text bool) fn.Set {
 			return nil, dberr.New(dberr.InvalidParameterValue, "cannot deconstruct a scalar")
 		}
 		r := &pairRows{}
-		err = d.collect(c, func(key string, x jsonDoc) {
+		err = d.collectMembers(c, func(key string, x jsonDoc) {
 			r.keys = append(r.keys, value.NewText(key))
 			if text {
 				r.vals = append(r.vals, x.asText())
@@ -211,7 +211,7 @@ func jsonElements(text bool) fn.Set {
 			return nil, dberr.New(dberr.InvalidParameterValue, "cannot call %s on %s", name, what)
 		}
 		r := &fn.Values{}
-		err = d.collect(c, func(_ string, x jsonDoc) {
+		err = d.collectMembers(c, func(_ string, x jsonDoc) {
 			if text {
 				r.Vals = append(r.Vals, x.asText())
 			} else {
@@ -235,7 +235,7 @@ func jsonKeys(c *fn.Ctx, args []value.Value) (fn.Rows, error) {
 		return nil, dberr.New(dberr.InvalidParameterValue, "cannot call %s_object_keys on %s", args[0].Kind(), what)
 	}
 	r := &fn.Values{}
-	err = d.collect(c, func(key string, _ jsonDoc) {
+	err = d.collectMembers(c, func(key string, _ jsonDoc) {
 		r.Vals = append(r.Vals, value.NewText(key))
 	})
 	return r, err
@@ -431,7 +431,7 @@ func arrayToJSON(c *fn.Ctx, args []value.Value) (value.Value, error) {
 		return plain, err
 	}
 	b := []byte{'['}
-	newJSONDoc(plain).each(func(_ string, x jsonDoc) bool {
+	newJSONDoc(plain).forEachMember(func(_ string, x jsonDoc) bool {
 		if len(b) > 1 {
 			b = append(b, ",\n "...)
 		}

@@ -16,7 +16,7 @@ func populateRecord(_ []value.Type, to value.Type) any {
 		if err != nil {
 			return null, err
 		}
-		return populate(c, args[0], d, to)
+		return populateComposite(c, args[0], d, to)
 	}
 }
 
@@ -38,9 +38,9 @@ func populateRecordset(_ []value.Type, to value.Type) any {
 			return nil, dberr.New(dberr.InvalidParameterValue, "cannot convert a JSON %s to rows", d.typeName())
 		}
 		size := 0
-		d.each(func(_ string, x jsonDoc) bool {
+		d.forEachMember(func(_ string, x jsonDoc) bool {
 			var v value.Value
-			if v, err = populate(c, args[0], x, to); err == nil {
+			if v, err = populateComposite(c, args[0], x, to); err == nil {
 				rows.Vals, size = append(rows.Vals, v), size+v.Size()
 				err = c.Long(size)
 			}
@@ -62,8 +62,8 @@ func checkRowType(to value.Type) error {
 	return nil
 }
 
-// populate converts a JSON object to a composite type. Missing fields are taken from base.
-func populate(c *fn.Ctx, base value.Value, d jsonDoc, to value.Type) (value.Value, error) {
+// populateComposite converts a JSON object to a composite type. Missing fields are taken from base.
+func populateComposite(c *fn.Ctx, base value.Value, d jsonDoc, to value.Type) (value.Value, error) {
 	if err := checkRowType(to); err != nil {
 		return null, err
 	}
@@ -79,7 +79,7 @@ func populate(c *fn.Ctx, base value.Value, d jsonDoc, to value.Type) (value.Valu
 		vals[i] = value.RecordField(base, i)
 		switch x := d.field(f.Name); {
 		case x.kind() == value.NodeObject && f.Type.Kind == value.Record:
-			vals[i], err = populate(c, vals[i], x, f.Type)
+			vals[i], err = populateComposite(c, vals[i], x, f.Type)
 		case x.kind() != value.NodeAbsent:
 			vals[i], err = jsonTo(c, x, f.Type)
 		}

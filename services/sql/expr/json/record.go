@@ -62,7 +62,7 @@ func jsonToRecordset(_ *fn.Ctx, args []value.Value) (fn.Rows, error) {
 	if d.kind() != value.NodeArray {
 		return nil, dberr.New(dberr.InvalidParameterValue, "cannot convert a JSON %s to rows", d.typeName())
 	}
-	d.each(func(_ string, x jsonDoc) bool {
+	d.forEachMember(func(_ string, x jsonDoc) bool {
 		if x.kind() != value.NodeObject {
 			err = errNoObject(x)
 		}
@@ -80,7 +80,7 @@ func jsonTo(c *fn.Ctx, d jsonDoc, to value.Type) (value.Value, error) {
 	case to.Kind == value.Array && kind != value.NodeString:
 		return jsonToArray(c, d, to)
 	case to.Kind == value.Record && kind != value.NodeString:
-		return populate(c, null, d, to)
+		return populateComposite(c, null, d, to)
 	case to.Kind == value.JSONB && d.binary:
 		return d.value(), nil
 	case to.Kind == value.JSON || to.Kind == value.JSONB:
@@ -120,7 +120,7 @@ func jsonToArray(c *fn.Ctx, d jsonDoc, to value.Type) (value.Value, error) {
 		case !inner:
 			dims = append(dims, value.Dim{Len: n, Lower: 1})
 		}
-		d.each(func(_ string, x jsonDoc) bool {
+		d.forEachMember(func(_ string, x jsonDoc) bool {
 			err = add(x, depth+1)
 			return err == nil
 		})
