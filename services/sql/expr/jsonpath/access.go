@@ -8,25 +8,25 @@ import (
 	"nodedb.internal/services/sql/value"
 )
 
-// access parses a primary and the accessors that follow it.
-func (k *pathParser) access() (*pathStep, error) {
-	x, err := k.primary()
+// parseAccessors parses a primary and the accessors that follow it.
+func (k *pathParser) parseAccessors() (*pathStep, error) {
+	x, err := k.parsePrimary()
 	for err == nil {
 		k.skipSpace()
 		rest := k.in[k.i:]
 		switch {
 		case strings.HasPrefix(rest, ".**"):
 			k.i += 3
-			x, err = k.levels(x)
+			x, err = k.parseLevels(x)
 		case strings.HasPrefix(rest, "."):
 			k.i++
-			x, err = k.member(x)
+			x, err = k.parseMember(x)
 		case strings.HasPrefix(rest, "["):
 			k.i++
-			x, err = k.subscripts(x)
+			x, err = k.parseSubscripts(x)
 		case strings.HasPrefix(rest, "?"):
 			k.i++
-			x, err = k.filter(x)
+			x, err = k.parseFilter(x)
 		default:
 			return x, nil
 		}
@@ -34,7 +34,7 @@ func (k *pathParser) access() (*pathStep, error) {
 	return nil, err
 }
 
-func (k *pathParser) levels(x *pathStep) (*pathStep, error) {
+func (k *pathParser) parseLevels(x *pathStep) (*pathStep, error) {
 	s := &pathStep{op: pathAnyLevel, x: x, upto: -1}
 	if !k.accept("{") {
 		return s, nil
@@ -72,14 +72,14 @@ func (k *pathParser) levels(x *pathStep) (*pathStep, error) {
 
 var pathMethods = map[string]bool{"type": true, "size": true, "double": true, "ceiling": true, "floor": true, "abs": true, "keyvalue": true, "datetime": true}
 
-func (k *pathParser) member(x *pathStep) (*pathStep, error) {
+func (k *pathParser) parseMember(x *pathStep) (*pathStep, error) {
 	k.skipSpace()
 	if k.i < len(k.in) && k.in[k.i] == '*' {
 		k.i++
 		return &pathStep{op: pathAnyKey, x: x}, nil
 	}
 	if k.i < len(k.in) && k.in[k.i] == '"' {
-		key, err := k.str()
+		key, err := k.parseString()
 		return &pathStep{op: pathKey, name: key, x: x}, err
 	}
 	w, err := k.unquotedKey()
@@ -98,7 +98,7 @@ func (k *pathParser) member(x *pathStep) (*pathStep, error) {
 	return &pathStep{op: pathKey, name: w, x: x}, nil
 }
 
-func (k *pathParser) subscripts(x *pathStep) (*pathStep, error) {
+func (k *pathParser) parseSubscripts(x *pathStep) (*pathStep, error) {
 	if k.accept("*") {
 		if !k.accept("]") {
 			return nil, k.syntaxError()
@@ -111,11 +111,11 @@ func (k *pathParser) subscripts(x *pathStep) (*pathStep, error) {
 	for {
 		var r pathRange
 		var err error
-		if r.from, err = k.sum(); err != nil {
+		if r.from, err = k.parseSum(); err != nil {
 			return nil, err
 		}
 		if k.accept("to") {
-			if r.to, err = k.sum(); err != nil {
+			if r.to, err = k.parseSum(); err != nil {
 				return nil, err
 			}
 		}
@@ -129,23 +129,23 @@ func (k *pathParser) subscripts(x *pathStep) (*pathStep, error) {
 	}
 }
 
-func (k *pathParser) filter(x *pathStep) (*pathStep, error) {
+func (k *pathParser) parseFilter(x *pathStep) (*pathStep, error) {
 	if !k.accept("(") {
 		return nil, k.syntaxError()
 	}
 	k.inner++
 	defer func() { k.inner-- }()
-	y, err := k.or()
+	y, err := k.parseOr()
 	if err != nil {
 		return nil, err
 	}
-	if !y.predicate() || !k.accept(")") {
+	if !y.isPredicate() || !k.accept(")") {
 		return nil, k.syntaxError()
 	}
 	return &pathStep{op: pathFilter, x: x, y: y}, nil
 }
 
-func (k *pathParser) primary() (*pathStep, error) {
+func (k *pathParser) parsePrimary() (*pathStep, error) {
 	k.skipSpace()
 	if k.i >= len(k.in) {
 		return nil, k.syntaxError()
@@ -154,7 +154,7 @@ func (k *pathParser) primary() (*pathStep, error) {
 	case c == '$':
 		k.i++
 		if k.i < len(k.in) && k.in[k.i] == '"' {
-			name, err := k.str()
+			name, err := k.parseString()
 			return &pathStep{op: pathVar, name: name}, err
 		}
 		if k.i < len(k.in) && !isSpace(k.in[k.i]) {
@@ -171,26 +171,26 @@ func (k *pathParser) primary() (*pathStep, error) {
 		k.i++
 		return &pathStep{op: pathCurrent}, nil
 	case c == '(':
-		return k.group()
+		return k.parseGroup()
 	case c == '"':
-		s, err := k.str()
+		s, err := k.parseString()
 		return &pathStep{op: pathLiteral, lit: jsonString(s)}, err
 	case c >= '0' && c <= '9' || c == '.':
-		return k.numeral()
+		return k.parseNumber()
 	}
-	return k.keyword()
+	return k.parseKeyword()
 }
 
-func (k *pathParser) group() (*pathStep, error) {
+func (k *pathParser) parseGroup() (*pathStep, error) {
 	k.i++
-	x, err := k.or()
+	x, err := k.parseOr()
 	if err != nil {
 		return nil, err
 	}
 	if !k.accept(")") {
 		return nil, k.syntaxError()
 	}
-	if x.predicate() && k.accept("is") {
+	if x.isPredicate() && k.accept("is") {
 		if !k.accept("unknown") {
 			return nil, k.syntaxError()
 		}
@@ -199,7 +199,7 @@ func (k *pathParser) group() (*pathStep, error) {
 	return x, nil
 }
 
-func (k *pathParser) keyword() (*pathStep, error) {
+func (k *pathParser) parseKeyword() (*pathStep, error) {
 	switch w := k.peekWord(); w {
 	case "true", "false", "null":
 		k.i += len(w)
@@ -216,7 +216,7 @@ func (k *pathParser) keyword() (*pathStep, error) {
 		if !k.accept("(") {
 			return nil, k.syntaxError()
 		}
-		x, err := k.sum()
+		x, err := k.parseSum()
 		if err != nil {
 			return nil, err
 		}

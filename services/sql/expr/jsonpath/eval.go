@@ -52,7 +52,7 @@ func jsonNumber(n value.Value) value.Value {
 	return jsonFromBuilder(func(b *value.JSONBuilder) { b.Number(n) })
 }
 
-func node(v value.Value) value.Node { return value.JSONRoot(v) }
+func rootNode(v value.Value) value.Node { return value.JSONRoot(v) }
 
 // eval returns the items that a step yields. On error it also returns the items found so far, which
 // may be enough for an existence check.
@@ -63,7 +63,7 @@ func (r *pathRun) eval(s *pathStep, cur value.Node) ([]value.Node, error) {
 	case pathCurrent:
 		return []value.Node{cur}, nil
 	case pathLiteral:
-		return []value.Node{node(s.lit)}, nil
+		return []value.Node{rootNode(s.lit)}, nil
 	case pathVar:
 		n := r.vars.Field(s.name)
 		if n.Kind() == value.NodeAbsent {
@@ -72,18 +72,18 @@ func (r *pathRun) eval(s *pathStep, cur value.Node) ([]value.Node, error) {
 		return []value.Node{n}, nil
 	case pathLast:
 		n := r.last[len(r.last)-1] - 1
-		return []value.Node{node(jsonNumber(value.NumericFromInt64(int64(n))))}, nil
+		return []value.Node{rootNode(jsonNumber(value.NumericFromInt64(int64(n))))}, nil
 	case pathAdd, pathSub, pathMul, pathDiv, pathMod:
-		return r.arithmetic(s, cur)
+		return r.evalArithmetic(s, cur)
 	case pathPlus, pathMinus:
-		return r.sign(s, cur)
+		return r.evalSign(s, cur)
 	}
-	if s.predicate() {
-		t, err := r.test(s, cur)
+	if s.isPredicate() {
+		t, err := r.evalPredicate(s, cur)
 		if err != nil {
 			return nil, err
 		}
-		return []value.Node{node(jsonFromBuilder(func(b *value.JSONBuilder) {
+		return []value.Node{rootNode(jsonFromBuilder(func(b *value.JSONBuilder) {
 			if t == isUnknownTruth {
 				b.Null()
 			} else {
@@ -95,7 +95,7 @@ func (r *pathRun) eval(s *pathStep, cur value.Node) ([]value.Node, error) {
 	var out []value.Node
 	for _, n := range items {
 		var err error
-		if out, err = r.apply(out, s, n, true); err != nil {
+		if out, err = r.applyAccessor(out, s, n, true); err != nil {
 			return out, err
 		}
 		if len(out) > maxPathItems {
@@ -105,8 +105,8 @@ func (r *pathRun) eval(s *pathStep, cur value.Node) ([]value.Node, error) {
 	return out, failed
 }
 
-// unwraps reports whether the accessor is applied to an array's elements in lax mode.
-func (s *pathStep) unwraps() bool {
+// unwrapsArrays reports whether the accessor is applied to an array's elements in lax mode.
+func (s *pathStep) unwrapsArrays() bool {
 	switch s.op {
 	case pathKey, pathAnyKey, pathFilter:
 		return true
@@ -116,12 +116,12 @@ func (s *pathStep) unwraps() bool {
 	return false
 }
 
-// apply appends to out the items that accessor s selects from n.
-func (r *pathRun) apply(out []value.Node, s *pathStep, n value.Node, unwrap bool) ([]value.Node, error) {
-	if unwrap && !r.strict && n.Kind() == value.NodeArray && s.unwraps() {
+// applyAccessor appends to out the items that accessor s selects from n.
+func (r *pathRun) applyAccessor(out []value.Node, s *pathStep, n value.Node, unwrap bool) ([]value.Node, error) {
+	if unwrap && !r.strict && n.Kind() == value.NodeArray && s.unwrapsArrays() {
 		var err error
 		for i := range n.Len() {
-			if out, err = r.apply(out, s, n.Elem(i), false); err != nil {
+			if out, err = r.applyAccessor(out, s, n.Elem(i), false); err != nil {
 				return out, err
 			}
 		}
@@ -129,7 +129,7 @@ func (r *pathRun) apply(out []value.Node, s *pathStep, n value.Node, unwrap bool
 	}
 	switch s.op {
 	case pathKey:
-		return r.key(out, s, n)
+		return r.applyKey(out, s, n)
 	case pathAnyKey:
 		if n.Kind() != value.NodeObject {
 			if r.strict {
@@ -151,11 +151,11 @@ func (r *pathRun) apply(out []value.Node, s *pathStep, n value.Node, unwrap bool
 			out = append(out, n.Elem(i))
 		}
 	case pathSubscript:
-		return r.subscript(out, s, n)
+		return r.applySubscript(out, s, n)
 	case pathAnyLevel:
-		return r.levels(out, s, n, 0)
+		return r.applyLevels(out, s, n, 0)
 	case pathFilter:
-		t, err := r.test(s.y, n)
+		t, err := r.evalPredicate(s.y, n)
 		if err != nil {
 			return out, err
 		}
@@ -163,12 +163,12 @@ func (r *pathRun) apply(out []value.Node, s *pathStep, n value.Node, unwrap bool
 			out = append(out, n)
 		}
 	case pathMethod:
-		return r.method(out, s, n)
+		return r.applyMethod(out, s, n)
 	}
 	return out, nil
 }
 
-func (r *pathRun) key(out []value.Node, s *pathStep, n value.Node) ([]value.Node, error) {
+func (r *pathRun) applyKey(out []value.Node, s *pathStep, n value.Node) ([]value.Node, error) {
 	if n.Kind() != value.NodeObject {
 		if r.strict {
 			return out, dberr.New(dberr.SQLJSONMemberNotFound, "jsonpath member accessor can only be applied to an object")
@@ -185,7 +185,7 @@ func (r *pathRun) key(out []value.Node, s *pathStep, n value.Node) ([]value.Node
 	return append(out, x), nil
 }
 
-func (r *pathRun) levels(out []value.Node, s *pathStep, n value.Node, level int) ([]value.Node, error) {
+func (r *pathRun) applyLevels(out []value.Node, s *pathStep, n value.Node, level int) ([]value.Node, error) {
 	leaf := n.Kind() != value.NodeObject && n.Kind() != value.NodeArray
 	if level >= s.from && s.from >= 0 && (s.upto < 0 || level <= s.upto) || s.from < 0 && leaf && level > 0 {
 		out = append(out, n)
@@ -204,14 +204,14 @@ func (r *pathRun) levels(out []value.Node, s *pathStep, n value.Node, level int)
 		default:
 			continue
 		}
-		if out, err = r.levels(out, s, x, level+1); err != nil {
+		if out, err = r.applyLevels(out, s, x, level+1); err != nil {
 			return out, err
 		}
 	}
 	return out, nil
 }
 
-func (r *pathRun) subscript(out []value.Node, s *pathStep, n value.Node) ([]value.Node, error) {
+func (r *pathRun) applySubscript(out []value.Node, s *pathStep, n value.Node) ([]value.Node, error) {
 	size := 1
 	array := n.Kind() == value.NodeArray
 	if array {
@@ -222,13 +222,13 @@ func (r *pathRun) subscript(out []value.Node, s *pathStep, n value.Node) ([]valu
 	r.last = append(r.last, size)
 	defer func() { r.last = r.last[:len(r.last)-1] }()
 	for _, sub := range s.subs {
-		from, err := r.index(sub.from, n)
+		from, err := r.evalIndex(sub.from, n)
 		if err != nil {
 			return out, err
 		}
 		to := from
 		if sub.to != nil {
-			if to, err = r.index(sub.to, n); err != nil {
+			if to, err = r.evalIndex(sub.to, n); err != nil {
 				return out, err
 			}
 		}
@@ -246,7 +246,7 @@ func (r *pathRun) subscript(out []value.Node, s *pathStep, n value.Node) ([]valu
 	return out, nil
 }
 
-func (r *pathRun) index(s *pathStep, cur value.Node) (int64, error) {
+func (r *pathRun) evalIndex(s *pathStep, cur value.Node) (int64, error) {
 	items, err := r.eval(s, cur)
 	if err != nil {
 		return 0, err
@@ -265,10 +265,10 @@ func (r *pathRun) index(s *pathStep, cur value.Node) (int64, error) {
 	return i, nil
 }
 
-func (r *pathRun) method(out []value.Node, s *pathStep, n value.Node) ([]value.Node, error) {
+func (r *pathRun) applyMethod(out []value.Node, s *pathStep, n value.Node) ([]value.Node, error) {
 	switch s.name {
 	case "type":
-		return append(out, node(jsonString(value.JSONTypeOf(n)))), nil
+		return append(out, rootNode(jsonString(value.JSONTypeOf(n)))), nil
 	case "size":
 		size := 1
 		if n.Kind() == value.NodeArray {
@@ -276,7 +276,7 @@ func (r *pathRun) method(out []value.Node, s *pathStep, n value.Node) ([]value.N
 		} else if r.strict {
 			return out, dberr.New(dberr.SQLJSONArrayNotFound, "jsonpath item method .size() can only be applied to an array")
 		}
-		return append(out, node(jsonNumber(value.NumericFromInt64(int64(size))))), nil
+		return append(out, rootNode(jsonNumber(value.NumericFromInt64(int64(size))))), nil
 	case "keyvalue":
 		return r.keyValue(out, n)
 	}
@@ -309,7 +309,7 @@ func (r *pathRun) method(out []value.Node, s *pathStep, n value.Node) ([]value.N
 	case "ceiling":
 		x, err = numeric.Ceil(x)
 	}
-	return append(out, node(jsonNumber(x))), err
+	return append(out, rootNode(jsonNumber(x))), err
 }
 
 func (r *pathRun) keyValue(out []value.Node, n value.Node) ([]value.Node, error) {
@@ -318,7 +318,7 @@ func (r *pathRun) keyValue(out []value.Node, n value.Node) ([]value.Node, error)
 	}
 	for i := range n.Len() {
 		key := n.Key(i)
-		out = append(out, node(jsonFromBuilder(func(b *value.JSONBuilder) {
+		out = append(out, rootNode(jsonFromBuilder(func(b *value.JSONBuilder) {
 			b.BeginObject()
 			b.Key("id")
 			b.Int(0)
@@ -332,8 +332,8 @@ func (r *pathRun) keyValue(out []value.Node, n value.Node) ([]value.Node, error)
 	return out, nil
 }
 
-// unwrapped evaluates an operand and, in lax mode, unwraps arrays in the result.
-func (r *pathRun) unwrapped(s *pathStep, cur value.Node) ([]value.Node, error) {
+// evalUnwrapped evaluates an operand and, in lax mode, unwraps arrays in the result.
+func (r *pathRun) evalUnwrapped(s *pathStep, cur value.Node) ([]value.Node, error) {
 	items, err := r.eval(s, cur)
 	if err != nil || r.strict {
 		return items, err
@@ -353,10 +353,10 @@ func (r *pathRun) unwrapped(s *pathStep, cur value.Node) ([]value.Node, error) {
 
 var pathOperators = map[pathOp]string{pathAdd: "+", pathSub: "-", pathMul: "*", pathDiv: "/", pathMod: "%"}
 
-func (r *pathRun) arithmetic(s *pathStep, cur value.Node) ([]value.Node, error) {
+func (r *pathRun) evalArithmetic(s *pathStep, cur value.Node) ([]value.Node, error) {
 	var nums [2]value.Value
 	for i, side := range []*pathStep{s.x, s.y} {
-		items, err := r.unwrapped(side, cur)
+		items, err := r.evalUnwrapped(side, cur)
 		if err != nil {
 			return nil, err
 		}
@@ -383,11 +383,11 @@ func (r *pathRun) arithmetic(s *pathStep, cur value.Node) ([]value.Node, error) 
 	if err != nil {
 		return nil, err
 	}
-	return []value.Node{node(jsonNumber(n))}, nil
+	return []value.Node{rootNode(jsonNumber(n))}, nil
 }
 
-func (r *pathRun) sign(s *pathStep, cur value.Node) ([]value.Node, error) {
-	items, err := r.unwrapped(s.x, cur)
+func (r *pathRun) evalSign(s *pathStep, cur value.Node) ([]value.Node, error) {
+	items, err := r.evalUnwrapped(s.x, cur)
 	for i, n := range items {
 		if n.Kind() != value.NodeNumber {
 			op := "+"
@@ -397,7 +397,7 @@ func (r *pathRun) sign(s *pathStep, cur value.Node) ([]value.Node, error) {
 			return items[:i], dberr.New(dberr.SQLJSONNumberNotFound, "operand of unary jsonpath operator %s is not a numeric value", op)
 		}
 		if s.op == pathMinus {
-			items[i] = node(jsonNumber(value.NumericNeg(n.Number())))
+			items[i] = rootNode(jsonNumber(value.NumericNeg(n.Number())))
 		}
 	}
 	return items, err
@@ -410,7 +410,7 @@ func (r *pathRun) evalForExistence(s *pathStep, cur value.Node) (items []value.N
 		return r.eval(s, cur)
 	}
 	if s.op == pathPlus || s.op == pathMinus { // the search passes over operands that are not numbers
-		items, err = r.unwrapped(s.x, cur)
+		items, err = r.evalUnwrapped(s.x, cur)
 		items = slices.DeleteFunc(items, func(n value.Node) bool { return n.Kind() != value.NodeNumber })
 	} else {
 		items, err = r.eval(s, cur)
@@ -436,11 +436,11 @@ func unknownUnlessFatal(err error) (truth, error) {
 	return isUnknownTruth, nil
 }
 
-// test evaluates a predicate. An error inside the predicate makes the result unknown.
-func (r *pathRun) test(s *pathStep, cur value.Node) (truth, error) {
+// evalPredicate evaluates a predicate. An error inside the predicate makes the result unknown.
+func (r *pathRun) evalPredicate(s *pathStep, cur value.Node) (truth, error) {
 	switch s.op {
 	case pathAnd, pathOr:
-		x, err := r.test(s.x, cur)
+		x, err := r.evalPredicate(s.x, cur)
 		decide := isFalse
 		if s.op == pathOr {
 			decide = isTrue
@@ -448,13 +448,13 @@ func (r *pathRun) test(s *pathStep, cur value.Node) (truth, error) {
 		if err != nil || x == decide {
 			return x, err
 		}
-		y, err := r.test(s.y, cur)
+		y, err := r.evalPredicate(s.y, cur)
 		if err != nil || y == decide || x != isUnknownTruth {
 			return y, err
 		}
 		return isUnknownTruth, nil
 	case pathNot:
-		x, err := r.test(s.x, cur)
+		x, err := r.evalPredicate(s.x, cur)
 		switch x {
 		case isTrue:
 			x = isFalse
@@ -463,7 +463,7 @@ func (r *pathRun) test(s *pathStep, cur value.Node) (truth, error) {
 		}
 		return x, err
 	case pathIsUnknown:
-		x, err := r.test(s.x, cur)
+		x, err := r.evalPredicate(s.x, cur)
 		return truthOf(x == isUnknownTruth), err
 	case pathExists:
 		items, err := r.evalForExistence(s.x, cur)
@@ -472,7 +472,7 @@ func (r *pathRun) test(s *pathStep, cur value.Node) (truth, error) {
 		}
 		return truthOf(len(items) > 0), nil
 	}
-	return r.compare(s, cur)
+	return r.evalComparison(s, cur)
 }
 
 func truthOf(b bool) truth {
@@ -482,16 +482,16 @@ func truthOf(b bool) truth {
 	return isFalse
 }
 
-// compare tests all pairs of items. The result is true if any pair is true, except that in strict
+// evalComparison tests all pairs of items. The result is true if any pair is true, except that in strict
 // mode any unknown pair makes it unknown.
-func (r *pathRun) compare(s *pathStep, cur value.Node) (truth, error) {
-	left, err := r.unwrapped(s.x, cur)
+func (r *pathRun) evalComparison(s *pathStep, cur value.Node) (truth, error) {
+	left, err := r.evalUnwrapped(s.x, cur)
 	if err != nil {
 		return unknownUnlessFatal(err)
 	}
 	right := []value.Node{{}}
 	if s.y != nil {
-		if right, err = r.unwrapped(s.y, cur); err != nil {
+		if right, err = r.evalUnwrapped(s.y, cur); err != nil {
 			return unknownUnlessFatal(err)
 		}
 	}

@@ -29,9 +29,9 @@ func (k *pathParser) skipDigits() {
 	}
 }
 
-// numeral reads a number. A point after the digits always belongs to the number, so a method is
+// parseNumber reads a number. A point after the digits always belongs to the number, so a method is
 // applied to an integer by writing (1).type().
-func (k *pathParser) numeral() (*pathStep, error) {
+func (k *pathParser) parseNumber() (*pathStep, error) {
 	start := k.i
 	if k.peek() == '0' {
 		k.i++
@@ -60,8 +60,8 @@ func (k *pathParser) numeral() (*pathStep, error) {
 	return &pathStep{op: pathLiteral, lit: jsonNumber(n)}, nil
 }
 
-// str reads a string in double quotes.
-func (k *pathParser) str() (string, error) {
+// parseString reads a string in double quotes.
+func (k *pathParser) parseString() (string, error) {
 	if k.peek() != '"' {
 		return "", k.syntaxError()
 	}
@@ -91,7 +91,7 @@ func (k *pathParser) unescapeWhile(accept func(byte) bool) (string, error) {
 	for k.i < len(k.in) {
 		switch c := k.in[k.i]; {
 		case c == '\\':
-			r, err := k.escape()
+			r, err := k.parseEscape()
 			if err != nil {
 				return "", err
 			}
@@ -106,9 +106,9 @@ func (k *pathParser) unescapeWhile(accept func(byte) bool) (string, error) {
 	return string(out), nil
 }
 
-// escape reads an escape sequence as in JavaScript. A backslash before any other character
+// parseEscape reads an escape sequence as in JavaScript. A backslash before any other character
 // stands for that character.
-func (k *pathParser) escape() (rune, error) {
+func (k *pathParser) parseEscape() (rune, error) {
 	k.i++
 	if c := k.peek(); c == 'u' || c == 'x' {
 		return k.unicodeEscape()

@@ -63,7 +63,7 @@ const (
 	pathStarts
 )
 
-func (s *pathStep) predicate() bool { return s.op >= pathAnd }
+func (s *pathStep) isPredicate() bool { return s.op >= pathAnd }
 
 // jsonPathExpr is a parsed path.
 type jsonPathExpr struct {
@@ -100,7 +100,7 @@ func parseJSONPath(s string) (p *jsonPathExpr, err error) {
 	case "lax":
 		k.accept("lax")
 	}
-	if out.root, err = k.or(); err != nil {
+	if out.root, err = k.parseOr(); err != nil {
 		return nil, err
 	}
 	k.skipSpace()
@@ -171,23 +171,23 @@ func (k *pathParser) accept(tok string) bool {
 	return true
 }
 
-func (k *pathParser) enter() error {
+func (k *pathParser) enterNesting() error {
 	if k.depth++; k.depth > maxPathDepth {
 		return dberr.New(dberr.StatementTooComplex, "jsonpath nests more than %d levels deep", maxPathDepth)
 	}
 	return nil
 }
 
-func (k *pathParser) or() (*pathStep, error) {
-	return k.logic("||", pathOr, (*pathParser).and)
+func (k *pathParser) parseOr() (*pathStep, error) {
+	return k.parseLogical("||", pathOr, (*pathParser).parseAnd)
 }
 
-func (k *pathParser) and() (*pathStep, error) {
-	return k.logic("&&", pathAnd, (*pathParser).not)
+func (k *pathParser) parseAnd() (*pathStep, error) {
+	return k.parseLogical("&&", pathAnd, (*pathParser).parseNot)
 }
 
-func (k *pathParser) logic(tok string, op pathOp, next func(*pathParser) (*pathStep, error)) (*pathStep, error) {
-	if err := k.enter(); err != nil {
+func (k *pathParser) parseLogical(tok string, op pathOp, next func(*pathParser) (*pathStep, error)) (*pathStep, error) {
+	if err := k.enterNesting(); err != nil {
 		return nil, err
 	}
 	defer func() { k.depth-- }()
@@ -200,7 +200,7 @@ func (k *pathParser) logic(tok string, op pathOp, next func(*pathParser) (*pathS
 		if err != nil {
 			return nil, err
 		}
-		if !x.predicate() || !y.predicate() {
+		if !x.isPredicate() || !y.isPredicate() {
 			return nil, k.syntaxError()
 		}
 		x = &pathStep{op: op, x: x, y: y}
@@ -208,7 +208,7 @@ func (k *pathParser) logic(tok string, op pathOp, next func(*pathParser) (*pathS
 	return x, nil
 }
 
-func (k *pathParser) not() (*pathStep, error) {
+func (k *pathParser) parseNot() (*pathStep, error) {
 	k.skipSpace()
 	if strings.HasPrefix(k.in[k.i:], "!") && !strings.HasPrefix(k.in[k.i:], "!=") {
 		k.i++
@@ -216,16 +216,16 @@ func (k *pathParser) not() (*pathStep, error) {
 		if !strings.HasPrefix(k.in[k.i:], "(") && k.peekWord() != "exists" {
 			return nil, k.syntaxError()
 		}
-		x, err := k.compare()
+		x, err := k.parseComparison()
 		if err != nil {
 			return nil, err
 		}
-		if !x.predicate() {
+		if !x.isPredicate() {
 			return nil, k.syntaxError()
 		}
 		return &pathStep{op: pathNot, x: x}, nil
 	}
-	return k.compare()
+	return k.parseComparison()
 }
 
 var pathComparisons = []struct {
@@ -233,17 +233,17 @@ var pathComparisons = []struct {
 	op  pathOp
 }{{"==", pathEQ}, {"!=", pathNE}, {"<>", pathNE}, {"<=", pathLE}, {">=", pathGE}, {"<", pathLT}, {">", pathGT}}
 
-func (k *pathParser) compare() (*pathStep, error) {
-	x, err := k.sum()
+func (k *pathParser) parseComparison() (*pathStep, error) {
+	x, err := k.parseSum()
 	if err != nil {
 		return nil, err
 	}
-	if x.predicate() {
+	if x.isPredicate() {
 		return x, nil
 	}
 	for _, c := range pathComparisons {
 		if k.accept(c.tok) {
-			y, err := k.sum()
+			y, err := k.parseSum()
 			if err != nil {
 				return nil, err
 			}
@@ -252,12 +252,12 @@ func (k *pathParser) compare() (*pathStep, error) {
 	}
 	switch {
 	case k.accept("like_regex"):
-		return k.like(x)
+		return k.parseLikeRegex(x)
 	case k.accept("starts"):
 		if !k.accept("with") {
 			return nil, k.syntaxError()
 		}
-		y, err := k.primary()
+		y, err := k.parsePrimary()
 		if err != nil {
 			return nil, err
 		}
@@ -266,16 +266,16 @@ func (k *pathParser) compare() (*pathStep, error) {
 	return x, nil
 }
 
-func (k *pathParser) like(x *pathStep) (*pathStep, error) {
+func (k *pathParser) parseLikeRegex(x *pathStep) (*pathStep, error) {
 	k.skipSpace()
-	pattern, err := k.str()
+	pattern, err := k.parseString()
 	if err != nil {
 		return nil, err
 	}
 	s := &pathStep{op: pathLike, x: x, lit: value.NewText(pattern)}
 	if k.accept("flag") {
 		k.skipSpace()
-		if s.name, err = k.str(); err != nil {
+		if s.name, err = k.parseString(); err != nil {
 			return nil, err
 		}
 	}
@@ -311,12 +311,12 @@ func pathRegexFlags(s string) (regexp.Flags, error) {
 	return f, nil
 }
 
-func (k *pathParser) sum() (*pathStep, error) {
-	if err := k.enter(); err != nil {
+func (k *pathParser) parseSum() (*pathStep, error) {
+	if err := k.enterNesting(); err != nil {
 		return nil, err
 	}
 	defer func() { k.depth-- }()
-	x, err := k.product()
+	x, err := k.parseProduct()
 	if err != nil {
 		return nil, err
 	}
@@ -329,7 +329,7 @@ func (k *pathParser) sum() (*pathStep, error) {
 		default:
 			return x, nil
 		}
-		y, err := k.product()
+		y, err := k.parseProduct()
 		if err != nil {
 			return nil, err
 		}
@@ -337,8 +337,8 @@ func (k *pathParser) sum() (*pathStep, error) {
 	}
 }
 
-func (k *pathParser) product() (*pathStep, error) {
-	x, err := k.unary()
+func (k *pathParser) parseProduct() (*pathStep, error) {
+	x, err := k.parseUnary()
 	if err != nil {
 		return nil, err
 	}
@@ -353,7 +353,7 @@ func (k *pathParser) product() (*pathStep, error) {
 		default:
 			return x, nil
 		}
-		y, err := k.unary()
+		y, err := k.parseUnary()
 		if err != nil {
 			return nil, err
 		}
@@ -361,20 +361,20 @@ func (k *pathParser) product() (*pathStep, error) {
 	}
 }
 
-func (k *pathParser) unary() (*pathStep, error) {
+func (k *pathParser) parseUnary() (*pathStep, error) {
 	op := pathPlus
 	switch {
 	case k.accept("+"):
 	case k.accept("-"):
 		op = pathMinus
 	default:
-		return k.access()
+		return k.parseAccessors()
 	}
-	if err := k.enter(); err != nil {
+	if err := k.enterNesting(); err != nil {
 		return nil, err
 	}
 	defer func() { k.depth-- }()
-	x, err := k.unary()
+	x, err := k.parseUnary()
 	if err != nil {
 		return nil, err
 	}
@@ -389,10 +389,10 @@ func (k *pathParser) unary() (*pathStep, error) {
 
 // literalNumber returns the value of a numeric literal, or NULL for any other step.
 func literalNumber(s *pathStep) value.Value {
-	if s.op != pathLiteral || node(s.lit).Kind() != value.NodeNumber {
+	if s.op != pathLiteral || rootNode(s.lit).Kind() != value.NodeNumber {
 		return null
 	}
-	return node(s.lit).Number()
+	return rootNode(s.lit).Number()
 }
 
 func isSpace(c byte) bool { return c == ' ' || c == '\n' || c == '\t' || c == '\r' }

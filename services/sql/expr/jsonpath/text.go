@@ -14,7 +14,7 @@ func (p *jsonPathExpr) String() string {
 	if p.strict {
 		b.WriteString("strict ")
 	}
-	p.root.write(&b, true)
+	p.root.writeText(&b, true)
 	return b.String()
 }
 
@@ -44,13 +44,13 @@ func (s *pathStep) priority() int {
 	return 6
 }
 
-func (s *pathStep) accessor() bool { return s.op >= pathKey && s.op <= pathMethod }
+func (s *pathStep) isAccessor() bool { return s.op >= pathKey && s.op <= pathMethod }
 
-// write prints a step, preceded by the steps that it is applied to. If parens is set, a leading
+// writeText prints a step, preceded by the steps that it is applied to. If parens is set, a leading
 // operator expression is parenthesized.
-func (s *pathStep) write(b *strings.Builder, parens bool) {
+func (s *pathStep) writeText(b *strings.Builder, parens bool) {
 	var chain []*pathStep
-	for ; s.accessor(); s = s.x {
+	for ; s.isAccessor(); s = s.x {
 		chain = append(chain, s)
 	}
 	s.writeHead(b, parens, len(chain) > 0)
@@ -59,13 +59,13 @@ func (s *pathStep) write(b *strings.Builder, parens bool) {
 	}
 }
 
-// operand writes an operand of s.
-func (s *pathStep) operand(b *strings.Builder, x *pathStep) {
+// writeOperand writes an operand of s.
+func (s *pathStep) writeOperand(b *strings.Builder, x *pathStep) {
 	head := x
-	for head.accessor() {
+	for head.isAccessor() {
 		head = head.x
 	}
-	x.write(b, head.priority() <= s.priority())
+	x.writeText(b, head.priority() <= s.priority())
 }
 
 func (s *pathStep) writeHead(b *strings.Builder, parens, accessed bool) {
@@ -84,21 +84,21 @@ func (s *pathStep) writeHead(b *strings.Builder, parens, accessed bool) {
 		return
 	case pathExists:
 		b.WriteString("exists (")
-		s.x.write(b, false)
+		s.x.writeText(b, false)
 		b.WriteByte(')')
 		return
 	case pathNot:
 		b.WriteString("!(")
-		s.x.write(b, false)
+		s.x.writeText(b, false)
 		b.WriteByte(')')
 		return
 	case pathIsUnknown:
 		b.WriteByte('(')
-		s.x.write(b, false)
+		s.x.writeText(b, false)
 		b.WriteString(") is unknown")
 		return
 	case pathLiteral:
-		parens = accessed && node(s.lit).Kind() == value.NodeNumber
+		parens = accessed && rootNode(s.lit).Kind() == value.NodeNumber
 	}
 	if parens {
 		b.WriteByte('(')
@@ -108,7 +108,7 @@ func (s *pathStep) writeHead(b *strings.Builder, parens, accessed bool) {
 	case pathLiteral:
 		b.WriteString(value.TextOf(s.lit, nil))
 	case pathLike:
-		s.operand(b, s.x)
+		s.writeOperand(b, s.x)
 		b.WriteString(" like_regex " + quoteJSON(s.lit.Str()))
 		if s.name != "" {
 			b.WriteString(` flag "`)
@@ -121,11 +121,11 @@ func (s *pathStep) writeHead(b *strings.Builder, parens, accessed bool) {
 		}
 	case pathPlus, pathMinus:
 		b.WriteString(pathSigns[s.op])
-		s.operand(b, s.x)
+		s.writeOperand(b, s.x)
 	default:
-		s.operand(b, s.x)
+		s.writeOperand(b, s.x)
 		b.WriteString(" " + pathSigns[s.op] + " ")
-		s.operand(b, s.y)
+		s.writeOperand(b, s.y)
 	}
 }
 
@@ -141,7 +141,7 @@ func (s *pathStep) writeAccessor(b *strings.Builder) {
 		b.WriteString("." + s.name + "()")
 	case pathFilter:
 		b.WriteString("?(")
-		s.y.write(b, false)
+		s.y.writeText(b, false)
 		b.WriteByte(')')
 	case pathAnyLevel:
 		b.WriteString(".**")
@@ -159,10 +159,10 @@ func (s *pathStep) writeAccessor(b *strings.Builder) {
 			if i > 0 {
 				b.WriteByte(',')
 			}
-			r.from.write(b, false)
+			r.from.writeText(b, false)
 			if r.to != nil {
 				b.WriteString(" to ")
-				r.to.write(b, false)
+				r.to.writeText(b, false)
 			}
 		}
 		b.WriteByte(']')
