@@ -9,7 +9,7 @@ import (
 	"nodedb.internal/services/sql/value/numeric"
 )
 
-func same(a value.Value) value.Value { return a }
+func identity(a value.Value) value.Value { return a }
 
 // addInt and related functions compute in 64 bits and check that the result fits in kind k. The
 // operands may be narrower.

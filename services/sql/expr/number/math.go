@@ -412,8 +412,8 @@ func int4Inc(a value.Value) (value.Value, error) {
 	return addInt(a.Kind())(a, value.NewInt(a.Kind(), 1))
 }
 
-// larger returns a function that selects the greater of two values, or the lesser if want is -1.
-func larger(want int) fn.Try2 {
+// largerOrSmaller returns a function that selects the greater of two values, or the lesser if want is -1.
+func largerOrSmaller(want int) fn.Try2 {
 	return func(a, b value.Value) (value.Value, error) {
 		if compare.Order(a.Type())(a, b)*want >= 0 {
 			return a, nil
