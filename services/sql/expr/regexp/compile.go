@@ -168,7 +168,7 @@ func goRegex(p string, f Flags) (string, error) {
 		return b.String(), nil
 	}
 	t := regexTranslator{in: p, out: &b, flags: f}
-	if err := t.run(); err != nil {
+	if err := t.translate(); err != nil {
 		return "", err
 	}
 	return b.String(), nil
@@ -181,16 +181,16 @@ type regexTranslator struct {
 	flags Flags
 }
 
-func (t *regexTranslator) run() error {
+func (t *regexTranslator) translate() error {
 	for t.i < len(t.in) {
 		c := t.in[t.i]
 		switch c {
 		case '\\':
-			if err := t.escape(); err != nil {
+			if err := t.translateEscape(); err != nil {
 				return err
 			}
 		case '[':
-			if err := t.bracket(); err != nil {
+			if err := t.translateBracket(); err != nil {
 				return err
 			}
 		case '(':
@@ -205,22 +205,22 @@ func (t *regexTranslator) run() error {
 				t.i += end + 1
 				continue
 			}
-			t.copy(1)
+			t.copyBytes(1)
 		case '{':
 			if t.i+1 < len(t.in) && t.in[t.i+1] >= '0' && t.in[t.i+1] <= '9' {
-				t.copy(1)
+				t.copyBytes(1)
 			} else {
 				t.out.WriteString(`\{`)
 				t.i++
 			}
 		case '$':
 			// Without (?m), $ matches only at the end of the text in Go, as it does in PostgreSQL.
-			t.copy(1)
+			t.copyBytes(1)
 		case ' ', '\t', '\n', '\r', '\f', '\v':
 			if t.flags.expanded {
 				t.i++
 			} else {
-				t.copy(1)
+				t.copyBytes(1)
 			}
 		case '#':
 			if t.flags.expanded {
@@ -228,21 +228,21 @@ func (t *regexTranslator) run() error {
 					t.i++
 				}
 			} else {
-				t.copy(1)
+				t.copyBytes(1)
 			}
 		default:
-			t.copy(1)
+			t.copyBytes(1)
 		}
 	}
 	return nil
 }
 
-func (t *regexTranslator) copy(n int) {
+func (t *regexTranslator) copyBytes(n int) {
 	t.out.WriteString(t.in[t.i : t.i+n])
 	t.i += n
 }
 
-func (t *regexTranslator) escape() error {
+func (t *regexTranslator) translateEscape() error {
 	if t.i+1 >= len(t.in) {
 		return dberr.New(dberr.InvalidRegularExpression, "invalid regular expression: invalid escape \\ sequence")
 	}
@@ -272,7 +272,7 @@ func (t *regexTranslator) escape() error {
 	case 'e':
 		replace(`\x1b`)
 	case 'f', 'n', 'r', 't', 'v':
-		t.copy(2)
+		t.copyBytes(2)
 	case 'c':
 		if t.i+2 >= len(t.in) {
 			return dberr.New(dberr.InvalidRegularExpression, "invalid regular expression: invalid escape \\ sequence")
@@ -280,7 +280,7 @@ func (t *regexTranslator) escape() error {
 		fmt.Fprintf(t.out, `\x%02x`, t.in[t.i+2]&0x1f)
 		t.i += 3
 	case 'u', 'U', 'x':
-		return t.hex(c)
+		return t.translateHex(c)
 	case '0':
 		replace(`\x00`)
 	case '1', '2', '3', '4', '5', '6', '7', '8', '9':
@@ -307,8 +307,8 @@ func unicodeClass(c byte) string {
 	return `\` + string(c)
 }
 
-// hex reads \uXXXX, \UXXXXXXXX and \x with any number of digits.
-func (t *regexTranslator) hex(c byte) error {
+// translateHex reads \uXXXX, \UXXXXXXXX and \x with any number of digits.
+func (t *regexTranslator) translateHex(c byte) error {
 	want := map[byte]int{'u': 4, 'U': 8, 'x': 255}[c]
 	start := t.i + 2
 	end := start
@@ -324,9 +324,9 @@ func (t *regexTranslator) hex(c byte) error {
 	return nil
 }
 
-// bracket translates a bracket expression. PostgreSQL treats a leading ] as a literal and supports
+// translateBracket translates a bracket expression. PostgreSQL treats a leading ] as a literal and supports
 // the collating elements [.x.] and [=x=]. Go requires [ and \ to be escaped.
-func (t *regexTranslator) bracket() error {
+func (t *regexTranslator) translateBracket() error {
 	unbalanced := dberr.New(dberr.InvalidRegularExpression, "invalid regular expression: brackets [] not balanced")
 	for word, to := range map[string]string{"[[:<:]]": `\b`, "[[:>:]]": `\b`} {
 		if strings.HasPrefix(t.in[t.i:], word) {
@@ -335,9 +335,9 @@ func (t *regexTranslator) bracket() error {
 			return nil
 		}
 	}
-	t.copy(1)
+	t.copyBytes(1)
 	if t.i < len(t.in) && t.in[t.i] == '^' {
-		t.copy(1)
+		t.copyBytes(1)
 		if t.flags.Stop {
 			t.out.WriteString(`\n`)
 		}
@@ -347,7 +347,7 @@ func (t *regexTranslator) bracket() error {
 		c := t.in[t.i]
 		switch {
 		case c == ']' && !first:
-			t.copy(1)
+			t.copyBytes(1)
 			return nil
 		case c == ']':
 			t.out.WriteString(`\]`)
@@ -377,12 +377,12 @@ func (t *regexTranslator) bracket() error {
 					t.out.WriteString(`\W`)
 				}
 				t.i += 2
-			} else if err := t.escape(); err != nil {
+			} else if err := t.translateEscape(); err != nil {
 				return err
 			}
 		default:
 			_, n := utf8.DecodeRuneInString(t.in[t.i:])
-			t.copy(n)
+			t.copyBytes(n)
 		}
 		first = false
 	}

@@ -22,7 +22,7 @@ func TestStepsSeeTheirContext(t *testing.T) {
 			if !p.contextual {
 				t.Errorf("%s was not recognized as contextual", src)
 			}
-			all, err := p.all(&fn.Ctx{}, text, 0, -1)
+			all, err := p.findAll(&fn.Ctx{}, text, 0, -1)
 			if err != nil {
 				t.Fatal(err)
 			}
@@ -48,14 +48,14 @@ func TestSearchesEndWithTheExecution(t *testing.T) {
 		t.Fatal(err)
 	}
 	start := time.Now()
-	if _, err := p.all(&fn.Ctx{}, text, 0, -1); err != nil {
+	if _, err := p.findAll(&fn.Ctx{}, text, 0, -1); err != nil {
 		t.Fatal(err)
 	}
 	whole := time.Since(start)
 	ctx, cancel := context.WithCancel(t.Context())
 	cancel()
 	start = time.Now()
-	if _, err := p.all(&fn.Ctx{Context: ctx}, text, 0, -1); err == nil {
+	if _, err := p.findAll(&fn.Ctx{Context: ctx}, text, 0, -1); err == nil {
 		t.Error("a canceled search returned no error")
 	}
 	if took := time.Since(start); took > whole/4 {

@@ -38,7 +38,7 @@ func substringRegex(_ *fn.Ctx, a, p value.Value) (value.Value, error) {
 	if err != nil {
 		return null, err
 	}
-	m := re.first(a.Str())
+	m := re.findFirst(a.Str())
 	if m == nil {
 		return null, nil
 	}
@@ -99,7 +99,7 @@ func similarPattern(p, esc string, hasEsc bool) (string, error) {
 				b.WriteString(`\`)
 			}
 			b.WriteString(c)
-			class.next(c)
+			class.trackChar(c)
 		case c == "[":
 			b.WriteString(c)
 			class = similarClass{depth: 1, start: true}
@@ -126,7 +126,7 @@ type similarClass struct {
 	start, caret bool
 }
 
-func (k *similarClass) next(c string) {
+func (k *similarClass) trackChar(c string) {
 	switch {
 	case c == "[":
 		k.depth++
@@ -200,7 +200,7 @@ func replaceRegex(c *fn.Ctx, re *pattern, s, repl string, skip, n int) (value.Va
 	}
 	var b strings.Builder
 	end := 0
-	all, err := re.all(c, s, skip, limit)
+	all, err := re.findAll(c, s, skip, limit)
 	if err != nil {
 		return null, err
 	}
@@ -276,8 +276,8 @@ func regexpReplaceFrom(c *fn.Ctx, args []value.Value) (value.Value, error) {
 	return replaceRegex(c, re, args[0].Str(), args[2].Str(), skip, n)
 }
 
-// groups returns the groups of a match as text[], or the whole match if the pattern has no groups.
-func groups(s string, m []int) value.Value {
+// groupsToArray returns the groups of a match as text[], or the whole match if the pattern has no groups.
+func groupsToArray(s string, m []int) value.Value {
 	if len(m) > 2 {
 		m = m[2:]
 	}
@@ -297,11 +297,11 @@ func regexpMatch(_ *fn.Ctx, args []value.Value) (value.Value, error) {
 	if err != nil {
 		return null, err
 	}
-	m := re.first(args[0].Str())
+	m := re.findFirst(args[0].Str())
 	if m == nil {
 		return null, nil
 	}
-	return groups(args[0].Str(), m), nil
+	return groupsToArray(args[0].Str(), m), nil
 }
 
 func regexpMatches(c *fn.Ctx, args []value.Value) (fn.Rows, error) {
@@ -314,12 +314,12 @@ func regexpMatches(c *fn.Ctx, args []value.Value) (fn.Rows, error) {
 		n = -1
 	}
 	var out []value.Value
-	all, err := re.all(c, args[0].Str(), 0, n)
+	all, err := re.findAll(c, args[0].Str(), 0, n)
 	if err != nil {
 		return nil, err
 	}
 	for _, m := range all {
-		out = append(out, groups(args[0].Str(), m))
+		out = append(out, groupsToArray(args[0].Str(), m))
 	}
 	return &fn.Values{Vals: out}, nil
 }
@@ -332,7 +332,7 @@ func splitRegex(c *fn.Ctx, args []value.Value, name string) ([]value.Value, erro
 	s := args[0].Str()
 	var out []value.Value
 	end := 0
-	all, err := re.all(c, s, 0, -1)
+	all, err := re.findAll(c, s, 0, -1)
 	if err != nil {
 		return nil, err
 	}
@@ -380,7 +380,7 @@ func regexpCount(c *fn.Ctx, args []value.Value) (value.Value, error) {
 	if skip < 0 {
 		return fn.Int4(0), nil
 	}
-	all, err := re.all(c, args[0].Str(), skip, -1)
+	all, err := re.findAll(c, args[0].Str(), skip, -1)
 	return fn.Int4(len(all)), err
 }
 
@@ -410,7 +410,7 @@ func nthMatch(c *fn.Ctx, args []value.Value, name string, flagAt, groupAt int) (
 	if skip < 0 {
 		return s, -1, -1, nil
 	}
-	all, err := re.all(c, s, skip, n)
+	all, err := re.findAll(c, s, skip, n)
 	if err != nil {
 		return "", 0, 0, err
 	}

@@ -59,7 +59,7 @@ func propagateGreed(re *syntax.Regexp) {
 	for _, sub := range re.Sub {
 		propagateGreed(sub)
 	}
-	if quantifies(re) {
+	if isQuantifier(re) {
 		for _, sub := range re.Sub {
 			setGreed(sub, re.Flags&syntax.NonGreedy)
 		}
@@ -67,7 +67,7 @@ func propagateGreed(re *syntax.Regexp) {
 }
 
 func setGreed(re *syntax.Regexp, how syntax.Flags) {
-	if quantifies(re) {
+	if isQuantifier(re) {
 		re.Flags = re.Flags&^syntax.NonGreedy | how
 	}
 	for _, sub := range re.Sub {
@@ -75,6 +75,6 @@ func setGreed(re *syntax.Regexp, how syntax.Flags) {
 	}
 }
 
-func quantifies(re *syntax.Regexp) bool {
+func isQuantifier(re *syntax.Regexp) bool {
 	return re.Op >= syntax.OpStar && re.Op <= syntax.OpRepeat
 }

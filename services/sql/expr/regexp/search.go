@@ -64,8 +64,8 @@ func isContextual(re *syntax.Regexp) bool {
 	return slices.ContainsFunc(re.Sub, isContextual)
 }
 
-// first finds the first match, with its groups.
-func (p *pattern) first(s string) []int {
+// findFirst finds the first match, with its groups.
+func (p *pattern) findFirst(s string) []int {
 	m := p.FindStringSubmatchIndex(s)
 	if len(m) > 2 && p.parts != nil {
 		return shiftOffsets(p.parts.FindStringSubmatchIndex(s[m[0]:m[1]]), m[0])
@@ -82,10 +82,10 @@ func shiftOffsets(m []int, by int) []int {
 	return m
 }
 
-// next finds the first match that begins at or after byte at.
-func (p *pattern) next(s string, at int) ([]int, error) {
+// findNext finds the first match that begins at or after byte at.
+func (p *pattern) findNext(s string, at int) ([]int, error) {
 	if at == 0 || !p.contextual {
-		return shiftOffsets(p.first(s[at:]), at), nil
+		return shiftOffsets(p.findFirst(s[at:]), at), nil
 	}
 	behind, err := p.withPrecedingChar()
 	if err != nil {
@@ -100,10 +100,10 @@ func (p *pattern) next(s string, at int) ([]int, error) {
 	return m, nil
 }
 
-// all returns up to n matches, or all if n is negative, that start at or after byte from, with
+// findAll returns up to n matches, or all if n is negative, that start at or after byte from, with
 // their submatches. Unlike in Go, an empty match may directly follow a non-empty one. The search
 // stops if the execution is canceled.
-func (p *pattern) all(c *fn.Ctx, s string, from, n int) ([][]int, error) {
+func (p *pattern) findAll(c *fn.Ctx, s string, from, n int) ([][]int, error) {
 	var out [][]int
 	for at := from; at <= len(s) && len(out) != n; {
 		if len(out)&0xff == 0xff {
@@ -111,7 +111,7 @@ func (p *pattern) all(c *fn.Ctx, s string, from, n int) ([][]int, error) {
 				return nil, err
 			}
 		}
-		m, err := p.next(s, at)
+		m, err := p.findNext(s, at)
 		if m == nil {
 			return out, err
 		}
