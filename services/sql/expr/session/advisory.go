@@ -16,7 +16,7 @@ const (
 	unlock
 )
 
-func advisory(how advisoryFlags) fn.FN {
+func advisoryLockFunc(how advisoryFlags) fn.FN {
 	mode := lock.Exclusive
 	if how&shared != 0 {
 		mode = lock.Share

@@ -20,7 +20,7 @@ func currentSchema(c *fn.Ctx) (value.Value, error) {
 	if c.Session == nil {
 		return null, fn.ErrNoSession("current_schema()")
 	}
-	path := schemas(c, false)
+	path := existingSchemas(c, false)
 	if len(path) == 0 {
 		return null, nil
 	}
@@ -31,11 +31,11 @@ func currentSchemas(c *fn.Ctx, implicit value.Value) (value.Value, error) {
 	if c.Session == nil {
 		return null, fn.ErrNoSession("current_schemas()")
 	}
-	return value.NewArray(value.Of(value.Name), schemas(c, implicit.Bool())), nil
+	return value.NewArray(value.Of(value.Name), existingSchemas(c, implicit.Bool())), nil
 }
 
-// schemas returns the schemas in the search path that exist.
-func schemas(c *fn.Ctx, implicit bool) (names []value.Value) {
+// existingSchemas returns the schemas in the search path that exist.
+func existingSchemas(c *fn.Ctx, implicit bool) (names []value.Value) {
 	path := c.Session.SearchPath()
 	if t, ok := c.Session.(Temporary); ok && !implicit {
 		path = t.NamedPath()

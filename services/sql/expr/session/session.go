@@ -131,16 +131,16 @@ func encodingMaxLength(_ *fn.Ctx, n value.Value) (value.Value, error) {
 	return null, nil
 }
 
-func nothing(*fn.Ctx) (value.Value, error)               { return null, nil }
-func nothing1(*fn.Ctx, value.Value) (value.Value, error) { return null, nil }
-func no0(*fn.Ctx) (value.Value, error)                   { return falseVal, nil }
-func no1(*fn.Ctx, value.Value) (value.Value, error)      { return falseVal, nil }
-func zeroDepth(*fn.Ctx) (value.Value, error)             { return fn.Int4(0), nil }
-func emptyText(value.Value) value.Value                  { return value.NewText("") }
-func noRows(*fn.Ctx, []value.Value) (fn.Rows, error)     { return &fn.Values{}, nil }
-func statZero(value.Value) value.Value                   { return value.NewInt(value.Int8, 0) }
-func alwaysVisible(value.Value) value.Value              { return trueVal }
-func noPIDs(value.Value) value.Value                     { return value.NewArray(value.Of(value.Int4), nil) }
+func returnNull0(*fn.Ctx) (value.Value, error)               { return null, nil }
+func returnNull1(*fn.Ctx, value.Value) (value.Value, error)  { return null, nil }
+func returnFalse0(*fn.Ctx) (value.Value, error)              { return falseVal, nil }
+func returnFalse1(*fn.Ctx, value.Value) (value.Value, error) { return falseVal, nil }
+func zeroDepth(*fn.Ctx) (value.Value, error)                 { return fn.Int4(0), nil }
+func emptyText(value.Value) value.Value                      { return value.NewText("") }
+func noRows(*fn.Ctx, []value.Value) (fn.Rows, error)         { return &fn.Values{}, nil }
+func statZero(value.Value) value.Value                       { return value.NewInt(value.Int8, 0) }
+func alwaysVisible(value.Value) value.Value                  { return trueVal }
+func noPIDs(value.Value) value.Value                         { return value.NewArray(value.Of(value.Int4), nil) }
 
 // started is the start time that pg_postmaster_start_time reports.
 var started = time.Now()
@@ -150,7 +150,7 @@ func startTime(*fn.Ctx) (value.Value, error) { return value.FromTime(value.Times
 // maxSleep is the maximum duration of pg_sleep.
 const maxSleep = 24 * time.Hour
 
-func pause(c *fn.Ctx, d time.Duration) (value.Value, error) {
+func sleepDuration(c *fn.Ctx, d time.Duration) (value.Value, error) {
 	ctx := c.Context
 	if ctx == nil {
 		ctx = context.Background()
@@ -169,7 +169,7 @@ func pause(c *fn.Ctx, d time.Duration) (value.Value, error) {
 
 func sleep(c *fn.Ctx, s value.Value) (value.Value, error) {
 	f := min(max(s.Float(), 0), maxSleep.Seconds())
-	return pause(c, time.Duration(f*float64(time.Second)))
+	return sleepDuration(c, time.Duration(f*float64(time.Second)))
 }
 
 func sleepFor(c *fn.Ctx, iv value.Value) (value.Value, error) {
@@ -181,9 +181,9 @@ func sleepFor(c *fn.Ctx, iv value.Value) (value.Value, error) {
 func sleepUntil(c *fn.Ctx, ts value.Value) (value.Value, error) {
 	t, ok := value.ToTime(ts)
 	if !ok {
-		return pause(c, maxSleep)
+		return sleepDuration(c, maxSleep)
 	}
-	return pause(c, time.Until(t))
+	return sleepDuration(c, time.Until(t))
 }
 
 func sizePretty(a value.Value) (value.Value, error) {
