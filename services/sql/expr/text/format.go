@@ -52,7 +52,7 @@ func format(c *fn.Ctx, args []value.Value) (value.Value, error) {
 		return null, nil
 	}
 	f := formatter{c: c, in: args[0].Str(), args: args[1:]}
-	if err := f.run(); err != nil {
+	if err := f.formatAll(); err != nil {
 		return null, err
 	}
 	return value.NewText(f.out.String()), nil
@@ -72,7 +72,7 @@ func errFormatEnd() error {
 		WithHint("For a single \"%%\" use \"%%%%\".")
 }
 
-func (f *formatter) run() error {
+func (f *formatter) formatAll() error {
 	for f.i < len(f.in) {
 		c := f.in[f.i]
 		if c != '%' {
@@ -89,7 +89,7 @@ func (f *formatter) run() error {
 			f.i++
 			continue
 		}
-		if err := f.spec(); err != nil {
+		if err := f.formatSpecifier(); err != nil {
 			return err
 		}
 		if err := f.c.Long(f.out.Len()); err != nil {
@@ -99,7 +99,7 @@ func (f *formatter) run() error {
 	return nil
 }
 
-func (f *formatter) number() (n int, ok bool, err error) {
+func (f *formatter) parseNumber() (n int, ok bool, err error) {
 	for f.i < len(f.in) && f.in[f.i] >= '0' && f.in[f.i] <= '9' {
 		n, ok = n*10+int(f.in[f.i]-'0'), true
 		if n > 1<<31-1 {
@@ -113,8 +113,8 @@ func (f *formatter) number() (n int, ok bool, err error) {
 	return n, ok, nil
 }
 
-// argument returns argument n, counting from 1, or the next argument if n is 0.
-func (f *formatter) argument(n int) (value.Value, error) {
+// takeArgument returns argument n, counting from 1, or the next argument if n is 0.
+func (f *formatter) takeArgument(n int) (value.Value, error) {
 	if n == 0 {
 		f.next++
 		n = f.next
@@ -127,8 +127,8 @@ func (f *formatter) argument(n int) (value.Value, error) {
 	return f.args[n-1], nil
 }
 
-func (f *formatter) spec() error {
-	n, ok, err := f.number()
+func (f *formatter) formatSpecifier() error {
+	n, ok, err := f.parseNumber()
 	if err != nil {
 		return err
 	}
@@ -152,7 +152,7 @@ func (f *formatter) spec() error {
 			if width, err = f.starWidth(); err != nil {
 				return err
 			}
-		} else if width, _, err = f.number(); err != nil {
+		} else if width, _, err = f.parseNumber(); err != nil {
 			return err
 		}
 	}
@@ -166,15 +166,15 @@ func (f *formatter) spec() error {
 			WithHint("For a single \"%%\" use \"%%%%\".")
 	}
 	f.i++
-	v, err := f.argument(position)
+	v, err := f.takeArgument(position)
 	if err != nil {
 		return err
 	}
-	return f.write(c, v, width, minus)
+	return f.writeArgument(c, v, width, minus)
 }
 
 func (f *formatter) starWidth() (int, error) {
-	n, ok, err := f.number()
+	n, ok, err := f.parseNumber()
 	if err != nil {
 		return 0, err
 	}
@@ -187,7 +187,7 @@ func (f *formatter) starWidth() (int, error) {
 		}
 		f.i++
 	}
-	v, err := f.argument(n)
+	v, err := f.takeArgument(n)
 	if err != nil || v.IsNull() {
 		return 0, err
 	}
@@ -195,7 +195,7 @@ func (f *formatter) starWidth() (int, error) {
 	return int(w.Int()), err
 }
 
-func (f *formatter) write(c byte, v value.Value, width int, minus bool) error {
+func (f *formatter) writeArgument(c byte, v value.Value, width int, minus bool) error {
 	var s string
 	switch {
 	case v.IsNull() && c == 'I':

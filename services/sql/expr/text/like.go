@@ -58,17 +58,17 @@ func likeTest(p string, bytes bool) func(s string) (bool, error) {
 			return func(s string) (bool, error) { return s == body, nil }
 		}
 	}
-	return func(s string) (bool, error) { return like(s, p, bytes) }
+	return func(s string) (bool, error) { return matchLike(s, p, bytes) }
 }
 
 // maxLikeSteps limits how many bytes one match may compare and then give up, to about a second of
 // work. A match cannot be canceled while it runs.
 const maxLikeSteps = 1 << 28
 
-// like matches s against p in time proportional to at most the product of their lengths. It
+// matchLike matches s against p in time proportional to at most the product of their lengths. It
 // backtracks only to the last %, because everything before it has already matched at the earliest
 // possible position.
-func like(s, p string, bytes bool) (bool, error) {
+func matchLike(s, p string, bytes bool) (bool, error) {
 	step := func(s string) int {
 		if bytes || s[0] < utf8.RuneSelf {
 			return 1

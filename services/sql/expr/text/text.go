@@ -82,19 +82,19 @@ func Cut(s string, n int) (string, string) {
 }
 
 func lpadBlank(c *fn.Ctx, a, n value.Value) (value.Value, error) {
-	return pad(c, a, n, value.NewText(" "), true)
+	return padString(c, a, n, value.NewText(" "), true)
 }
 func rpadBlank(c *fn.Ctx, a, n value.Value) (value.Value, error) {
-	return pad(c, a, n, value.NewText(" "), false)
+	return padString(c, a, n, value.NewText(" "), false)
 }
 func lpad(c *fn.Ctx, a, n, fill value.Value) (value.Value, error) {
-	return pad(c, a, n, fill, true)
+	return padString(c, a, n, fill, true)
 }
 func rpad(c *fn.Ctx, a, n, fill value.Value) (value.Value, error) {
-	return pad(c, a, n, fill, false)
+	return padString(c, a, n, fill, false)
 }
 
-func pad(c *fn.Ctx, a, n, fill value.Value, left bool) (value.Value, error) {
+func padString(c *fn.Ctx, a, n, fill value.Value, left bool) (value.Value, error) {
 	want := max(int(n.Int()), 0)
 	s := a.Str()
 	have := utf8.RuneCountInString(s)
