@@ -83,7 +83,7 @@ func parseNumberTemplate(s string) (*numberTemplate, error) {
 		if t.sci && p != "FM" {
 			return nil, errNumberTemplate("\"EEEE\" must be the last pattern used")
 		}
-		if err := t.add(p, word, &signAt); err != nil {
+		if err := t.addPattern(p, word, &signAt); err != nil {
 			return nil, err
 		}
 		t.tokens = append(t.tokens, numberToken{pattern: p, text: word})
@@ -100,7 +100,7 @@ func parseNumberTemplate(s string) (*numberTemplate, error) {
 	return t, nil
 }
 
-func (t *numberTemplate) add(p, word string, signAt *int) error {
+func (t *numberTemplate) addPattern(p, word string, signAt *int) error {
 	switch p {
 	case "9", "0":
 		if t.bracket {
@@ -183,9 +183,9 @@ func toCharNumber(c *fn.Ctx, v, format value.Value) (value.Value, error) {
 		return t.romanNumeral(c, v)
 	}
 	if t.sci {
-		return t.scientific(c, v)
+		return t.formatScientific(c, v)
 	}
-	negative, whole, frac, err := t.digits(c, v)
+	negative, whole, frac, err := t.roundDigits(c, v)
 	if err != nil {
 		return null, err
 	}
@@ -194,10 +194,10 @@ func toCharNumber(c *fn.Ctx, v, format value.Value) (value.Value, error) {
 		whole = strings.Repeat("#", pre)
 		frac = strings.Repeat("#", t.fractionDigits(v))
 		w := numberWriter{t: t, pre: pre, negative: negative, whole: whole, frac: frac, point: true}
-		return value.NewText(w.run()), w.err
+		return value.NewText(w.writeNumber()), w.err
 	}
 	w := numberWriter{t: t, pre: pre, negative: negative, whole: whole, frac: frac, point: frac != ""}
-	s := w.run()
+	s := w.writeNumber()
 	return value.NewText(s), w.err
 }
 
@@ -219,8 +219,8 @@ func (t *numberTemplate) fractionDigits(v value.Value) int {
 	return max(min(t.post, most-n), 0)
 }
 
-// digits rounds v to the template's number of decimal places and returns its sign and digits.
-func (t *numberTemplate) digits(c *fn.Ctx, v value.Value) (negative bool, whole, frac string, err error) {
+// roundDigits rounds v to the template's number of decimal places and returns its sign and digits.
+func (t *numberTemplate) roundDigits(c *fn.Ctx, v value.Value) (negative bool, whole, frac string, err error) {
 	var s string
 	switch v.Kind() {
 	case value.Float4, value.Float8:
@@ -260,7 +260,7 @@ func (t *numberTemplate) floatDigits(v value.Value) string {
 	return strconv.FormatFloat(f, 'f', t.fractionDigits(v), 64)
 }
 
-func (t *numberTemplate) scientific(c *fn.Ctx, v value.Value) (value.Value, error) {
+func (t *numberTemplate) formatScientific(c *fn.Ctx, v value.Value) (value.Value, error) {
 	if v.Kind() == value.Int8 {
 		v = value.NumericFromInt64(v.Int())
 	}
@@ -364,7 +364,7 @@ type numberWriter struct {
 	digitAhead bool // the last position printed a digit
 }
 
-func (w *numberWriter) run() string {
+func (w *numberWriter) writeNumber() string {
 	t := w.t
 	w.kept = len(w.frac)
 	if t.fill {
@@ -382,26 +382,26 @@ func (w *numberWriter) run() string {
 		w.signDone = true
 	}
 	for i, k := range t.tokens {
-		w.token(i, k)
+		w.writeToken(i, k)
 	}
 	return w.b.String()
 }
 
-func (w *numberWriter) blank() {
+func (w *numberWriter) writeBlank() {
 	if !w.t.fill {
 		w.b.WriteByte(' ')
 	}
 }
 
-func (w *numberWriter) token(i int, k numberToken) {
+func (w *numberWriter) writeToken(i int, k numberToken) {
 	switch k.pattern {
 	case "":
 		w.b.WriteString(k.text)
 	case "9", "0":
 		if w.t.decimal && w.at >= w.pre {
-			w.fraction()
+			w.writeFractionDigit()
 		} else {
-			w.integer()
+			w.writeIntegerDigit()
 		}
 	case ".", "D":
 		w.digitAhead = false
@@ -415,7 +415,7 @@ func (w *numberWriter) token(i int, k numberToken) {
 		if w.digitAhead {
 			w.b.WriteByte(',')
 		} else {
-			w.blank()
+			w.writeBlank()
 		}
 	case "L":
 		w.b.WriteByte(' ')
@@ -423,13 +423,13 @@ func (w *numberWriter) token(i int, k numberToken) {
 		if w.negative {
 			w.b.WriteByte('-')
 		} else {
-			w.blank()
+			w.writeBlank()
 		}
 	case "PL":
 		if !w.negative {
 			w.b.WriteByte('+')
 		} else {
-			w.blank()
+			w.writeBlank()
 		}
 	case "SG":
 		if w.negative {
@@ -459,7 +459,7 @@ func (w *numberWriter) token(i int, k numberToken) {
 // pattern.
 func (w *numberWriter) omitsLeadingZero() bool { return w.whole == "0" && w.t.post > 0 && !w.t.zero }
 
-func (w *numberWriter) integer() {
+func (w *numberWriter) writeIntegerDigit() {
 	pad := w.pre - len(w.whole)
 	i := w.at
 	w.at++
@@ -470,14 +470,14 @@ func (w *numberWriter) integer() {
 		w.b.WriteByte('0')
 		w.digitAhead = true
 	case i < pad:
-		w.blank()
+		w.writeBlank()
 	case w.omitsLeadingZero():
 		if w.t.fill && w.kept == 0 {
 			w.putSign()
 			w.b.WriteByte('0')
 			break
 		}
-		w.blank()
+		w.writeBlank()
 	default:
 		w.putSign()
 		w.b.WriteByte(w.whole[i-pad])
@@ -485,7 +485,7 @@ func (w *numberWriter) integer() {
 	}
 }
 
-func (w *numberWriter) fraction() {
+func (w *numberWriter) writeFractionDigit() {
 	w.digitAhead = false
 	if w.fracAt < w.kept {
 		w.b.WriteByte(w.frac[w.fracAt])
@@ -521,7 +521,7 @@ func (w *numberWriter) putSign() {
 		w.b.WriteByte('-')
 	default:
 		w.signDone = true
-		w.blank()
+		w.writeBlank()
 	}
 }
 

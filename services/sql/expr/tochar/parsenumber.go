@@ -26,7 +26,7 @@ func toNumber(_ *fn.Ctx, s, format value.Value) (value.Value, error) {
 		return null, dberr.New(dberr.FeatureNotSupported, "\"RN\" not supported for input")
 	}
 	r := numberReader{t: t, s: s.Str()}
-	r.run()
+	r.readTokens()
 	digits := string(r.digits)
 	if r.negative {
 		digits = "-" + digits
@@ -69,8 +69,8 @@ func (r *numberReader) peek() byte {
 	return r.s[0]
 }
 
-// drop skips one character.
-func (r *numberReader) drop() {
+// skipChar skips one character.
+func (r *numberReader) skipChar() {
 	_, n := utf8.DecodeRuneInString(r.s)
 	r.s = r.s[n:]
 }
@@ -78,7 +78,7 @@ func (r *numberReader) drop() {
 // dropUnlessData passes over one character, unless it could be part of a number.
 func (r *numberReader) dropUnlessData() {
 	if strings.IndexByte("0123456789.,+-", r.peek()) < 0 {
-		r.drop()
+		r.skipChar()
 	}
 }
 
@@ -89,13 +89,13 @@ func (r *numberReader) acceptSign(signs string) bool {
 		return false
 	}
 	r.negative, r.signed = c != '+', true
-	r.drop()
+	r.skipChar()
 	return true
 }
 
 var signsOfPattern = map[string]string{"MI": "-", "PL": "+", "SG": "+-"}
 
-func (r *numberReader) run() {
+func (r *numberReader) readTokens() {
 	for _, k := range r.t.tokens {
 		if r.s == "" {
 			break
@@ -122,7 +122,7 @@ func (r *numberReader) run() {
 			r.dropUnlessData()
 		case "":
 			for range utf8.RuneCountInString(k.text) {
-				r.drop()
+				r.skipChar()
 			}
 		}
 	}
@@ -146,7 +146,7 @@ func (r *numberReader) readPosition() {
 	c := r.peek()
 	switch {
 	case c >= '0' && c <= '9' && r.point && r.frac == r.t.post:
-		r.drop()
+		r.skipChar()
 		return
 	case c >= '0' && c <= '9' && r.point:
 		r.frac++
@@ -157,12 +157,12 @@ func (r *numberReader) readPosition() {
 	default:
 		mayBeSign := !r.signed && r.whole+r.frac > 0 && (r.t.plus || r.t.minus)
 		if !mayBeSign || !r.acceptSign("+-") {
-			r.drop()
+			r.skipChar()
 		}
 		return
 	}
 	r.digits = append(r.digits, c)
-	r.drop()
+	r.skipChar()
 	if !r.signed && r.whole+r.frac > 0 && r.t.hasSignToken {
 		r.acceptSign("+-")
 	}

@@ -40,7 +40,7 @@ func toTimestampText(c *fn.Ctx, s, format value.Value) (value.Value, error) {
 	if err != nil {
 		return null, err
 	}
-	ts, err := p.timestamp(s.Str())
+	ts, err := p.computeTimestamp(s.Str())
 	if err != nil {
 		return null, err
 	}
@@ -61,10 +61,10 @@ func toDate(_ *fn.Ctx, s, format value.Value) (value.Value, error) {
 	if err != nil {
 		return null, err
 	}
-	if _, err := p.clock(s.Str()); err != nil {
+	if _, err := p.computeTimeOfDay(s.Str()); err != nil {
 		return null, err
 	}
-	y, m, d, err := p.date(s.Str())
+	y, m, d, err := p.computeDate(s.Str())
 	if err != nil {
 		return null, err
 	}
@@ -112,7 +112,7 @@ func parseByTemplate(s, format string) (*timeParser, error) {
 			blanks()
 		}
 		if f.pattern == "" {
-			p.literal(f, &extra)
+			p.skipLiteral(f, &extra)
 			continue
 		}
 		open := f.ordinal != "" || i+1 >= len(fields) || !digitField(&fields[i+1])
@@ -121,7 +121,7 @@ func parseByTemplate(s, format string) (*timeParser, error) {
 		if err := p.checkConvention(f.pattern); err != nil {
 			return nil, err
 		}
-		if err := p.field(f, open); err != nil {
+		if err := p.parseField(f, open); err != nil {
 			return nil, err
 		}
 		if f.ordinal != "" && digitField(f) && f.pattern != "TZM" {
@@ -162,9 +162,9 @@ func digitField(f *timeField) bool {
 	return true
 }
 
-// literal skips the text between fields, one input character per template character. Separators
+// skipLiteral skips the text between fields, one input character per template character. Separators
 // need not match and may be missing.
-func (p *timeParser) literal(f *timeField, extra *int) {
+func (p *timeParser) skipLiteral(f *timeField, extra *int) {
 	for _, c := range f.literal {
 		if p.s == "" {
 			return
@@ -187,8 +187,8 @@ func (p *timeParser) literal(f *timeField, extra *int) {
 	}
 }
 
-// word consumes one of names, ignoring case, and returns its index.
-func (p *timeParser) word(f *timeField, names []string, short bool) (int, error) {
+// parseWord consumes one of names, ignoring case, and returns its index.
+func (p *timeParser) parseWord(f *timeField, names []string, short bool) (int, error) {
 	for i, n := range names {
 		if short {
 			n = n[:3]
@@ -206,9 +206,9 @@ func (p *timeParser) word(f *timeField, names []string, short bool) (int, error)
 		WithDetail("The given value did not match any of the allowed values for this field.")
 }
 
-// number parses an integer. If another numeric field follows directly, the integer must have
+// parseNumber parses an integer. If another numeric field follows directly, the integer must have
 // exactly width characters.
-func (p *timeParser) number(f *timeField, width int, open bool) (int, error) {
+func (p *timeParser) parseNumber(f *timeField, width int, open bool) (int, error) {
 	for isSpaceAt(p.s) {
 		p.s = p.s[1:]
 	}
@@ -250,8 +250,8 @@ func (p *timeParser) number(f *timeField, width int, open bool) (int, error) {
 	return n, nil
 }
 
-// assign sets a field. It fails if the field already has a different value.
-func (p *timeParser) assign(f *timeField, dst *int, n int) error {
+// setField sets a field. It fails if the field already has a different value.
+func (p *timeParser) setField(f *timeField, dst *int, n int) error {
 	if *dst != 0 && *dst != n {
 		return dberr.New(dberr.InvalidDatetimeFormat, "conflicting values for \"%s\" field in formatting string", f.word).
 			WithDetail("This value contradicts a previous setting for the same field type.")
@@ -297,45 +297,45 @@ func (p *timeParser) intField(pattern string) (dst *int, width int) {
 	return nil, 0
 }
 
-func (p *timeParser) field(f *timeField, open bool) error {
+func (p *timeParser) parseField(f *timeField, open bool) error {
 	switch f.pattern {
 	case "MONTH", "MON":
-		i, err := p.word(f, monthNames, f.pattern == "MON")
+		i, err := p.parseWord(f, monthNames, f.pattern == "MON")
 		if err != nil {
 			return err
 		}
-		return p.assign(f, &p.month, i+1)
+		return p.setField(f, &p.month, i+1)
 	case "DAY", "DY":
-		i, err := p.word(f, dayNames, f.pattern == "DY")
+		i, err := p.parseWord(f, dayNames, f.pattern == "DY")
 		if err != nil {
 			return err
 		}
-		return p.assign(f, &p.weekday, i+1)
+		return p.setField(f, &p.weekday, i+1)
 	case "RM":
 		names := []string{"XII", "XI", "X", "IX", "VIII", "VII", "VI", "V", "IV", "III", "II", "I"}
-		i, err := p.word(f, names, false)
+		i, err := p.parseWord(f, names, false)
 		if err != nil {
 			return err
 		}
-		return p.assign(f, &p.month, 12-i)
+		return p.setField(f, &p.month, 12-i)
 	case "AM", "PM", "A.M.", "P.M.":
 		names := []string{"A.M.", "P.M.", "AM", "PM"}
-		i, err := p.word(f, names, false)
+		i, err := p.parseWord(f, names, false)
 		p.pm, p.clock12 = i%2 == 1, true
 		return err
 	case "AD", "BC", "A.D.", "B.C.":
-		i, err := p.word(f, []string{"A.D.", "B.C.", "AD", "BC"}, false)
+		i, err := p.parseWord(f, []string{"A.D.", "B.C.", "AD", "BC"}, false)
 		p.bc = i%2 == 1
 		return err
 	case "TZ", "OF":
 		return dberr.New(dberr.FeatureNotSupported, "formatting field \"%s\" is only supported in to_char", f.pattern)
 	case "TZH", "TZM":
-		return p.offset(f, open)
+		return p.parseOffset(f, open)
 	case "Q":
-		_, err := p.number(f, 1, open)
+		_, err := p.parseNumber(f, 1, open)
 		return err
 	}
-	if err, ok := p.fraction(f, open); ok {
+	if err, ok := p.parseFraction(f, open); ok {
 		return err
 	}
 	if err, ok := p.shortYear(f, open); ok {
@@ -345,20 +345,20 @@ func (p *timeParser) field(f *timeField, open bool) error {
 	if dst == nil {
 		return dberr.New(dberr.FeatureNotSupported, "formatting field \"%s\" is not supported for input", f.pattern)
 	}
-	n, err := p.number(f, width, open)
+	n, err := p.parseNumber(f, width, open)
 	if err != nil {
 		return err
 	}
 	if f.pattern == "ID" {
 		n = min(n, 7)%7 + 1
 	}
-	return p.assign(f, dst, n)
+	return p.setField(f, dst, n)
 }
 
-func (p *timeParser) offset(f *timeField, open bool) error {
+func (p *timeParser) parseOffset(f *timeField, open bool) error {
 	p.hasOffset = true
 	if f.pattern == "TZM" {
-		n, err := p.number(f, 2, open)
+		n, err := p.parseNumber(f, 2, open)
 		p.offsetMinutes = n
 		return err
 	}
@@ -370,13 +370,13 @@ func (p *timeParser) offset(f *timeField, open bool) error {
 	} else if p.minus {
 		p.offsetSign = -1
 	}
-	n, err := p.number(f, 2, open)
+	n, err := p.parseNumber(f, 2, open)
 	p.offsetHours = n
 	return err
 }
 
-// fraction parses the fractional seconds of MS, US and FFn.
-func (p *timeParser) fraction(f *timeField, open bool) (error, bool) {
+// parseFraction parses the fractional seconds of MS, US and FFn.
+func (p *timeParser) parseFraction(f *timeField, open bool) (error, bool) {
 	width := 0
 	switch f.pattern {
 	case "MS":
@@ -391,7 +391,7 @@ func (p *timeParser) fraction(f *timeField, open bool) (error, bool) {
 		p.precision = width
 	}
 	before := len(strings.TrimLeft(p.s, " "))
-	n, err := p.number(f, width, open)
+	n, err := p.parseNumber(f, width, open)
 	if err != nil {
 		return err, true
 	}
@@ -402,7 +402,7 @@ func (p *timeParser) fraction(f *timeField, open bool) (error, bool) {
 	for digits := before - len(p.s); digits < places; digits++ {
 		n *= 10
 	}
-	return p.assign(f, dst, n), true
+	return p.setField(f, dst, n), true
 }
 
 // shortYear parses Y,YYY and years of one to three digits, which are adjusted to be near 2020.
@@ -418,7 +418,7 @@ func (p *timeParser) shortYear(f *timeField, open bool) (error, bool) {
 		}
 		p.s = p.s[i+4:]
 		p.yearDigits = 4
-		return p.assign(f, &p.year, a*1000+b), true
+		return p.setField(f, &p.year, a*1000+b), true
 	}
 	switch f.pattern {
 	case "YYY", "YY", "Y", "IYY", "IY", "I":
@@ -427,7 +427,7 @@ func (p *timeParser) shortYear(f *timeField, open bool) (error, bool) {
 	}
 	width := len(f.pattern)
 	before := len(strings.TrimLeft(p.s, " "))
-	n, err := p.number(f, width, open)
+	n, err := p.parseNumber(f, width, open)
 	if err != nil {
 		return err, true
 	}
@@ -445,7 +445,7 @@ func (p *timeParser) shortYear(f *timeField, open bool) (error, bool) {
 			n += 1000
 		}
 	}
-	return p.assign(f, &p.year, n), true
+	return p.setField(f, &p.year, n), true
 }
 
 func errFieldRange(s string) error {
@@ -473,8 +473,8 @@ func (p *timeParser) fullYear() int {
 	return y
 }
 
-// date computes the year (0 is 1 BC), month and day. More specific fields take precedence.
-func (p *timeParser) date(src string) (y, m, d int, err error) {
+// computeDate computes the year (0 is 1 BC), month and day. More specific fields take precedence.
+func (p *timeParser) computeDate(src string) (y, m, d int, err error) {
 	y, m, d = p.fullYear(), 1, 1
 	if p.julian != 0 {
 		y, m, d = fromDays(p.julian - 2451545)
@@ -516,12 +516,12 @@ func (p *timeParser) date(src string) (y, m, d int, err error) {
 // fromDays is the inverse of civilDays.
 func fromDays(days int) (y, m, d int) { return calendar.CivilFromDays(int64(days)) }
 
-func (p *timeParser) timestamp(src string) (value.Value, error) {
-	usec, err := p.clock(src)
+func (p *timeParser) computeTimestamp(src string) (value.Value, error) {
+	usec, err := p.computeTimeOfDay(src)
 	if err != nil {
 		return null, err
 	}
-	y, m, d, err := p.date(src)
+	y, m, d, err := p.computeDate(src)
 	if err != nil {
 		return null, err
 	}
@@ -536,8 +536,8 @@ func (p *timeParser) timestamp(src string) (value.Value, error) {
 	return value.NewInt(value.Timestamp, ts.Int()+usec), nil
 }
 
-// clock computes the time of day in microseconds.
-func (p *timeParser) clock(src string) (int64, error) {
+// computeTimeOfDay computes the time of day in microseconds.
+func (p *timeParser) computeTimeOfDay(src string) (int64, error) {
 	p.hour = cmp.Or(p.hour, p.sinceMidnight/3600)
 	p.minute = cmp.Or(p.minute, p.sinceMidnight/60%60)
 	p.second = cmp.Or(p.second, p.sinceMidnight%60)

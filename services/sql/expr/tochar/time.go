@@ -201,7 +201,7 @@ func toCharTime(c *fn.Ctx, v, format value.Value) (value.Value, error) {
 			b.WriteString(fields[i].literal)
 			continue
 		}
-		if err := m.write(&b, &fields[i]); err != nil {
+		if err := m.writeField(&b, &fields[i]); err != nil {
 			return null, err
 		}
 		if err := c.Long(b.Len()); err != nil {
@@ -211,8 +211,8 @@ func toCharTime(c *fn.Ctx, v, format value.Value) (value.Value, error) {
 	return value.NewText(b.String()), nil
 }
 
-func (m *moment) write(b *strings.Builder, f *timeField) error {
-	if s, width, ok, err := m.name(f); ok || err != nil {
+func (m *moment) writeField(b *strings.Builder, f *timeField) error {
+	if s, width, ok, err := m.fieldText(f); ok || err != nil {
 		if err != nil {
 			return err
 		}
@@ -231,7 +231,7 @@ func (m *moment) write(b *strings.Builder, f *timeField) error {
 	if f.pattern == "Q" && m.Month == 0 {
 		return nil
 	}
-	n, width, err := m.number(f)
+	n, width, err := m.fieldNumber(f)
 	if err != nil {
 		return err
 	}
@@ -284,9 +284,9 @@ func errIntervalFormat() error {
 		WithHint("Intervals are not tied to specific calendar dates.")
 }
 
-// name returns the text of patterns that print words, and the width that they
+// fieldText returns the text of patterns that print words, and the width that they
 // are padded to.
-func (m *moment) name(f *timeField) (s string, width int, ok bool, err error) {
+func (m *moment) fieldText(f *timeField) (s string, width int, ok bool, err error) {
 	switch f.pattern {
 	case "AM", "PM", "A.M.", "P.M.":
 		s = "AM"
@@ -387,8 +387,8 @@ func dateOnly(p string) bool {
 	return false
 }
 
-// number returns the value and the width of a numeric pattern.
-func (m *moment) number(f *timeField) (n, width int, err error) {
+// fieldNumber returns the value and the width of a numeric pattern.
+func (m *moment) fieldNumber(f *timeField) (n, width int, err error) {
 	if m.interval && dateOnly(f.pattern) {
 		return 0, 0, errIntervalFormat()
 	}
