@@ -10,11 +10,11 @@ import (
 
 // Functions lists the functions of vectors, by pgvector's names.
 var Functions = []fn.Def{
-	{20040, "l2_distance(vector, vector) float8", "", distance(l2)},
-	{20041, "inner_product(vector, vector) float8", "", distance(innerProduct)},
-	{20042, "vector_negative_inner_product(vector, vector) float8", "", distance(negativeInnerProduct)},
-	{20043, "cosine_distance(vector, vector) float8", "", distance(cosineDistance)},
-	{20044, "l1_distance(vector, vector) float8", "", distance(l1)},
+	{20040, "l2_distance(vector, vector) float8", "", distanceFunc(l2Distance)},
+	{20041, "inner_product(vector, vector) float8", "", distanceFunc(innerProduct)},
+	{20042, "vector_negative_inner_product(vector, vector) float8", "", distanceFunc(negativeInnerProduct)},
+	{20043, "cosine_distance(vector, vector) float8", "", distanceFunc(cosineDistance)},
+	{20044, "l1_distance(vector, vector) float8", "", distanceFunc(l1Distance)},
 	{20045, "vector_dims(vector) int4", "", vectorDims},
 	{20046, "vector_norm(vector) float8", "", vectorNorm},
 	{20047, "l2_normalize(vector) vector", "", l2Normalize},

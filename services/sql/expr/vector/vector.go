@@ -26,9 +26,9 @@ func vectorSum(a, b value.Value, f func(x, y float64) float64) float64 {
 
 func dot(x, y float64) float64 { return x * y }
 
-// distance wraps f as an SQL function of two vectors, which must have the same number of
+// distanceFunc wraps f as an SQL function of two vectors, which must have the same number of
 // dimensions.
-func distance(f func(a, b value.Value) float64) fn.Try2 {
+func distanceFunc(f func(a, b value.Value) float64) fn.Try2 {
 	return func(a, b value.Value) (value.Value, error) {
 		if err := equalLength(a, b); err != nil {
 			return null, err
@@ -37,11 +37,11 @@ func distance(f func(a, b value.Value) float64) fn.Try2 {
 	}
 }
 
-func l2(a, b value.Value) float64 {
+func l2Distance(a, b value.Value) float64 {
 	return math.Sqrt(vectorSum(a, b, func(x, y float64) float64 { return (x - y) * (x - y) }))
 }
 
-func l1(a, b value.Value) float64 {
+func l1Distance(a, b value.Value) float64 {
 	return vectorSum(a, b, func(x, y float64) float64 { return math.Abs(x - y) })
 }
 
