@@ -16,10 +16,10 @@ type Options struct {
 	Cycle     bool       `json:"cycle,omitempty"`
 }
 
-// after returns the value that follows v. ok is false if the sequence is exhausted.
-func (o *Options) after(v int64) (next int64, ok bool) {
+// valueAfter returns the value that follows v. ok is false if the sequence is exhausted.
+func (o *Options) valueAfter(v int64) (next int64, ok bool) {
 	switch {
-	case o.steps(v) > 0:
+	case o.stepsLeft(v) > 0:
 		return v + o.Increment, true
 	case !o.Cycle:
 		return 0, false
@@ -29,9 +29,9 @@ func (o *Options) after(v int64) (next int64, ok bool) {
 	return o.Max, true
 }
 
-// steps returns how many increments from v stay within the bounds. The difference of two int64
+// stepsLeft returns how many increments from v stay within the bounds. The difference of two int64
 // values always fits in a uint64.
-func (o *Options) steps(v int64) uint64 {
+func (o *Options) stepsLeft(v int64) uint64 {
 	switch {
 	case o.Increment > 0 && v < o.Max:
 		return (uint64(o.Max) - uint64(v)) / uint64(o.Increment)

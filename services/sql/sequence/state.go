@@ -46,12 +46,12 @@ func (s State) Allocate(o *Options, count int64) (State, Range) {
 	none := Range{Epoch: s.Epoch, Stamp: s.Stamp}
 	first, ok := s.withStart(o).Last, true
 	if s.Called {
-		first, ok = o.after(s.Last)
+		first, ok = o.valueAfter(s.Last)
 	}
 	if !ok || count <= 0 {
 		return s, none
 	}
-	more := int64(min(uint64(count-1), o.steps(first)))
+	more := int64(min(uint64(count-1), o.stepsLeft(first)))
 	s.Last, s.Called = first+more*o.Increment, true
 	s.Stamp++
 	return s, Range{First: first, Step: o.Increment, Count: more + 1, Epoch: s.Epoch, Stamp: s.Stamp}
@@ -61,10 +61,10 @@ func (s State) Allocate(o *Options, count int64) (State, Range) {
 // allocated.
 func (s State) Behind(o *Options, t State) int64 {
 	_, next := s.Allocate(o, 1)
-	if !t.Called || next.Count == 0 || o.steps(next.First) < o.steps(t.Last) {
+	if !t.Called || next.Count == 0 || o.stepsLeft(next.First) < o.stepsLeft(t.Last) {
 		return 0
 	}
-	return int64(min(o.steps(next.First)-o.steps(t.Last), math.MaxInt64-1)) + 1
+	return int64(min(o.stepsLeft(next.First)-o.stepsLeft(t.Last), math.MaxInt64-1)) + 1
 }
 
 // ReturnUnused returns the unused part of the newest range to the sequence. If the State has changed
