@@ -27,7 +27,7 @@ func AppendTag[S ~string | ~[]byte](dst []byte, column uint32, value S) []byte {
 func (t Tags) All() iter.Seq2[uint32, string] {
 	return func(yield func(uint32, string) bool) {
 		for rest := t; rest != ""; {
-			column, value, next, ok := rest.cut()
+			column, value, next, ok := rest.cutFirst()
 			if !ok || !yield(column, value) {
 				return
 			}
@@ -53,7 +53,7 @@ func (t Tags) Get(column uint32) (string, bool) {
 func (t Tags) Valid() bool {
 	last := int64(-1)
 	for rest := t; rest != ""; {
-		column, _, next, ok := rest.cut()
+		column, _, next, ok := rest.cutFirst()
 		if !ok || int64(column) <= last {
 			return false
 		}
@@ -62,8 +62,8 @@ func (t Tags) Valid() bool {
 	return len(t) <= MaxTagsBytes
 }
 
-// cut splits off the first tag.
-func (t Tags) cut() (column uint32, value string, rest Tags, ok bool) {
+// cutFirst splits off the first tag.
+func (t Tags) cutFirst() (column uint32, value string, rest Tags, ok bool) {
 	column, t, ok = t.cutNumber()
 	if !ok {
 		return 0, "", "", false
