@@ -240,11 +240,11 @@ func (a *arrayView) dim(d int) Dim {
 	return Dim{Len: int32(beUint32(a.dims[8*d:])), Lower: int32(beUint32(a.dims[8*d+4:]))}
 }
 
-func (a *arrayView) null(i int) bool { return a.nulls != "" && a.nulls[i/8]&(1<<(i%8)) != 0 }
+func (a *arrayView) isNull(i int) bool { return a.nulls != "" && a.nulls[i/8]&(1<<(i%8)) != 0 }
 
 // at returns element i, counted from 0 in row-major order.
 func (a *arrayView) at(i int) Value {
-	if a.null(i) {
+	if a.isNull(i) {
 		return Value{}
 	}
 	if a.elem.IsFixed() {

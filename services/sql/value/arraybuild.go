@@ -42,7 +42,7 @@ func (b *ArrayBuilder) Add(v Value) error {
 		}
 		b.ends = binary.BigEndian.AppendUint32(b.ends, uint32(len(b.data)))
 	}
-	return b.limit.add(b.size()-before, b.size())
+	return b.limit.recordWrite(b.size()-before, b.size())
 }
 
 // Done returns the array. It fails if dims do not match the number of elements.
@@ -51,10 +51,10 @@ func (b *ArrayBuilder) Done(dims []Dim) (Value, error) {
 	if err != nil {
 		return Value{}, err
 	}
-	return b.pack(dims), nil
+	return b.buildValue(dims), nil
 }
 
-func (b *ArrayBuilder) pack(dims []Dim) Value {
+func (b *ArrayBuilder) buildValue(dims []Dim) Value {
 	out := newArrayHeader(2+8*len(dims)+b.size(), dims, b.hasNulls)
 	if b.hasNulls {
 		out = append(out, b.bitmap...)

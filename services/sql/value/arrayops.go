@@ -2,9 +2,9 @@ package value
 
 import "nodedb.internal/services/base/dberr"
 
-// offset returns the row-major index of the subscripts. ok is false if they are out of bounds or
+// flatIndex returns the row-major index of the subscripts. ok is false if they are out of bounds or
 // their number differs from the number of dimensions.
-func (a *arrayView) offset(subs []int32) (i int, ok bool) {
+func (a *arrayView) flatIndex(subs []int32) (i int, ok bool) {
 	if a.ndim == 0 || len(subs) != a.ndim {
 		return 0, false
 	}
@@ -22,7 +22,7 @@ func (a *arrayView) offset(subs []int32) (i int, ok bool) {
 // ArrayGet returns the element at subscripts, NULL if there is none.
 func ArrayGet(v Value, subs []int32) Value {
 	a := viewArray(v)
-	if i, ok := a.offset(subs); ok {
+	if i, ok := a.flatIndex(subs); ok {
 		return a.at(i)
 	}
 	return Value{}
@@ -91,7 +91,7 @@ func ArrayAssign(v Value, elem Type, subs []int32, x Value) (Value, error) {
 		return Value{}, dberr.New(dberr.ArraySubscriptError, "wrong number of array subscripts")
 	}
 	elems := ArrayElems(v, make([]Value, 0, a.n+1))
-	if i, ok := a.offset(subs); ok {
+	if i, ok := a.flatIndex(subs); ok {
 		elems[i] = x
 		return packArray(a.elem, elems, ArrayDims(v)), nil
 	}
@@ -185,7 +185,7 @@ func arrayPush(a, elem Value, t Type, front bool) (Value, error) {
 // never matches.
 func ArrayContains(a, b Value) bool {
 	x, y := viewArray(a), viewArray(b)
-	has := x.lookup(y.n)
+	has := x.membershipTest(y.n)
 	for i := range y.n {
 		if !has(y.at(i)) {
 			return false
@@ -197,7 +197,7 @@ func ArrayContains(a, b Value) bool {
 // ArrayOverlaps implements a && b, which is true if the arrays have an element in common.
 func ArrayOverlaps(a, b Value) bool {
 	x, y := viewArray(a), viewArray(b)
-	has := x.lookup(y.n)
+	has := x.membershipTest(y.n)
 	for i := range y.n {
 		if has(y.at(i)) {
 			return true
@@ -206,8 +206,8 @@ func ArrayOverlaps(a, b Value) bool {
 	return false
 }
 
-// lookup returns a membership test for a, optimized for up to n calls.
-func (a *arrayView) lookup(n int) func(e Value) bool {
+// membershipTest returns a membership test for a, optimized for up to n calls.
+func (a *arrayView) membershipTest(n int) func(e Value) bool {
 	if !ManyPairs(a.n, n) {
 		return a.has
 	}

@@ -20,34 +20,36 @@ type arrayParser struct {
 	depth int   // depth of the elements; 0 if not yet known
 }
 
-func (p *arrayParser) malformed(format string, args ...any) error {
+func (p *arrayParser) errMalformed(format string, args ...any) error {
 	return dberr.New(dberr.InvalidTextRepresentation, "malformed array literal: \"%s\"", p.all).
 		WithDetail("%s", fmt.Sprintf(format, args...))
 }
 
-func (p *arrayParser) unexpected(c byte) error { return p.malformed(`Unexpected "%c" character.`, c) }
+func (p *arrayParser) errUnexpected(c byte) error {
+	return p.errMalformed(`Unexpected "%c" character.`, c)
+}
 
-func (p *arrayParser) blanks() { p.s = strings.TrimLeft(p.s, ascii.Blanks) }
+func (p *arrayParser) skipBlanks() { p.s = strings.TrimLeft(p.s, ascii.Blanks) }
 
 // parseArray reads {1,2,{...}} with optional bounds [1:2][0:1]= before it.
 func parseArray(t Type, s string, env *Env) (Value, error) {
 	p := arrayParser{all: s, s: s, elem: t.ElemType().Bare(), env: env, elems: NewArrayBuilder(t.Elem, env)}
-	bounds, err := p.bounds()
+	bounds, err := p.parseBounds()
 	if err != nil {
 		return Value{}, err
 	}
 	if !strings.HasPrefix(p.s, "{") {
 		if bounds != nil {
-			return Value{}, p.malformed("Array contents must start with \"{\".")
+			return Value{}, p.errMalformed("Array contents must start with \"{\".")
 		}
-		return Value{}, p.malformed("Array value must start with \"{\" or dimension information.")
+		return Value{}, p.errMalformed("Array value must start with \"{\" or dimension information.")
 	}
 	p.s = p.s[1:]
-	if _, err := p.level(1); err != nil {
+	if _, err := p.parseLevel(1); err != nil {
 		return Value{}, err
 	}
-	if p.blanks(); p.s != "" {
-		return Value{}, p.malformed("Junk after closing right brace.")
+	if p.skipBlanks(); p.s != "" {
+		return Value{}, p.errMalformed("Junk after closing right brace.")
 	}
 	if p.elems.Len() == 0 && bounds == nil {
 		return packArray(t.Elem, nil, nil), nil
@@ -61,23 +63,23 @@ func parseArray(t Type, s string, env *Env) (Value, error) {
 	}
 	if bounds != nil {
 		if len(bounds) != len(dims) {
-			return Value{}, p.malformed("Specified array dimensions do not match array contents.")
+			return Value{}, p.errMalformed("Specified array dimensions do not match array contents.")
 		}
 		for i := range dims {
 			if bounds[i].Len != dims[i].Len {
-				return Value{}, p.malformed("Specified array dimensions do not match array contents.")
+				return Value{}, p.errMalformed("Specified array dimensions do not match array contents.")
 			}
 			dims[i].Lower = bounds[i].Lower
 		}
 	}
-	return p.elems.pack(dims), nil
+	return p.elems.buildValue(dims), nil
 }
 
-// bounds parses [lower:upper]... and the = that follows.
-func (p *arrayParser) bounds() ([]Dim, error) {
+// parseBounds parses [lower:upper]... and the = that follows.
+func (p *arrayParser) parseBounds() ([]Dim, error) {
 	var dims []Dim
 	for {
-		p.blanks()
+		p.skipBlanks()
 		if !strings.HasPrefix(p.s, "[") {
 			break
 		}
@@ -86,7 +88,7 @@ func (p *arrayParser) bounds() ([]Dim, error) {
 		}
 		inside, rest, ok := strings.Cut(p.s[1:], "]")
 		if !ok {
-			return nil, p.malformed("Missing \"%s\" after array dimensions.", "]")
+			return nil, p.errMalformed("Missing \"%s\" after array dimensions.", "]")
 		}
 		p.s = rest
 		lower, upper, both := strings.Cut(inside, ":")
@@ -96,7 +98,7 @@ func (p *arrayParser) bounds() ([]Dim, error) {
 		lo, err1 := strconv.ParseInt(lower, 10, 32)
 		up, err2 := strconv.ParseInt(upper, 10, 32)
 		if err1 != nil || err2 != nil {
-			return nil, p.malformed("\"[\" must introduce explicitly-specified array dimensions.")
+			return nil, p.errMalformed("\"[\" must introduce explicitly-specified array dimensions.")
 		}
 		if up < lo {
 			return nil, dberr.New(dberr.ArraySubscriptError, "upper bound cannot be less than lower bound")
@@ -110,16 +112,16 @@ func (p *arrayParser) bounds() ([]Dim, error) {
 		return nil, nil
 	}
 	if !strings.HasPrefix(p.s, "=") {
-		return nil, p.malformed("Missing \"%s\" after array dimensions.", "=")
+		return nil, p.errMalformed("Missing \"%s\" after array dimensions.", "=")
 	}
 	p.s = p.s[1:]
-	p.blanks()
+	p.skipBlanks()
 	return dims, nil
 }
 
-// level parses the members of one pair of braces. It starts after the opening brace and consumes
+// parseLevel parses the members of one pair of braces. It starts after the opening brace and consumes
 // the closing one.
-func (p *arrayParser) level(depth int) (n int, err error) {
+func (p *arrayParser) parseLevel(depth int) (n int, err error) {
 	if depth > maxArrayDims {
 		return 0, errArrayDims(depth)
 	}
@@ -128,29 +130,29 @@ func (p *arrayParser) level(depth int) (n int, err error) {
 	}
 	first, nested := true, false
 	for {
-		p.blanks()
+		p.skipBlanks()
 		if p.s == "" {
-			return 0, p.malformed("Unexpected end of input.")
+			return 0, p.errMalformed("Unexpected end of input.")
 		}
 		switch c := p.s[0]; {
 		case c == '}' && first && depth == 1:
 			p.s = p.s[1:]
 			return 0, nil
 		case c == '}' || c == ',':
-			return 0, p.unexpected(c)
+			return 0, p.errUnexpected(c)
 		case c == '{':
 			if !first && !nested {
-				return 0, p.unexpected(c)
+				return 0, p.errUnexpected(c)
 			}
 			nested = true
 			p.s = p.s[1:]
-			if _, err := p.level(depth + 1); err != nil {
+			if _, err := p.parseLevel(depth + 1); err != nil {
 				return 0, err
 			}
 		case nested:
-			return 0, p.malformed("Unexpected array element.")
+			return 0, p.errMalformed("Unexpected array element.")
 		default:
-			if err := p.element(depth); err != nil {
+			if err := p.parseElement(depth); err != nil {
 				return 0, err
 			}
 		}
@@ -159,21 +161,21 @@ func (p *arrayParser) level(depth int) (n int, err error) {
 		if n > maxArrayLen {
 			return 0, errArraySize()
 		}
-		closed, err := p.delimiter()
+		closed, err := p.parseDelimiter()
 		if err != nil {
 			return 0, err
 		}
 		if closed {
-			return n, p.close(depth, n)
+			return n, p.checkLevelLength(depth, n)
 		}
 	}
 }
 
-// delimiter consumes the comma or closing brace after a member.
-func (p *arrayParser) delimiter() (closed bool, err error) {
-	p.blanks()
+// parseDelimiter consumes the comma or closing brace after a member.
+func (p *arrayParser) parseDelimiter() (closed bool, err error) {
+	p.skipBlanks()
 	if p.s == "" {
-		return false, p.malformed("Unexpected end of input.")
+		return false, p.errMalformed("Unexpected end of input.")
 	}
 	c := p.s[0]
 	switch c {
@@ -181,31 +183,31 @@ func (p *arrayParser) delimiter() (closed bool, err error) {
 		p.s = p.s[1:]
 		return c == '}', nil
 	case '{', '\\':
-		return false, p.unexpected(c)
+		return false, p.errUnexpected(c)
 	}
-	return false, p.malformed("Unexpected array element.")
+	return false, p.errMalformed("Unexpected array element.")
 }
 
-// close checks that all sub-arrays at a depth have the same length.
-func (p *arrayParser) close(depth, n int) error {
+// checkLevelLength checks that all sub-arrays at a depth have the same length.
+func (p *arrayParser) checkLevelLength(depth, n int) error {
 	switch p.dims[depth-1] {
 	case -1:
 		p.dims[depth-1] = n
 	case n:
 	default:
-		return p.malformed("Multidimensional arrays must have sub-arrays with matching dimensions.")
+		return p.errMalformed("Multidimensional arrays must have sub-arrays with matching dimensions.")
 	}
 	return nil
 }
 
-// element reads one element, quoted or not.
-func (p *arrayParser) element(depth int) error {
+// parseElement reads one element, quoted or not.
+func (p *arrayParser) parseElement(depth int) error {
 	if p.depth == 0 {
 		p.depth = depth
 	} else if p.depth != depth {
-		return p.malformed("Multidimensional arrays must have sub-arrays with matching dimensions.")
+		return p.errMalformed("Multidimensional arrays must have sub-arrays with matching dimensions.")
 	}
-	text, quoted, err := p.word()
+	text, quoted, err := p.parseElementText()
 	if err != nil {
 		return err
 	}
@@ -219,7 +221,7 @@ func (p *arrayParser) element(depth int) error {
 	return p.elems.Add(v)
 }
 
-func (p *arrayParser) word() (text string, quoted bool, err error) {
+func (p *arrayParser) parseElementText() (text string, quoted bool, err error) {
 	if p.s[0] == '"' {
 		var b []byte
 		for i := 1; i < len(p.s); i++ {
@@ -230,12 +232,12 @@ func (p *arrayParser) word() (text string, quoted bool, err error) {
 			case '\\':
 				i++
 				if i == len(p.s) {
-					return "", false, p.malformed("Unexpected end of input.")
+					return "", false, p.errMalformed("Unexpected end of input.")
 				}
 			}
 			b = append(b, p.s[i])
 		}
-		return "", false, p.malformed("Unexpected end of input.")
+		return "", false, p.errMalformed("Unexpected end of input.")
 	}
 	var b []byte
 	keep := 0 // length of b without unescaped trailing blanks
@@ -245,13 +247,13 @@ func (p *arrayParser) word() (text string, quoted bool, err error) {
 			p.s = p.s[i:]
 			return string(b[:keep]), quoted, nil
 		case '{':
-			return "", false, p.unexpected(c)
+			return "", false, p.errUnexpected(c)
 		case '"':
-			return "", false, p.malformed("Unexpected array element.")
+			return "", false, p.errMalformed("Unexpected array element.")
 		case '\\':
 			i++
 			if i == len(p.s) {
-				return "", false, p.malformed("Unexpected end of input.")
+				return "", false, p.errMalformed("Unexpected end of input.")
 			}
 			b = append(b, p.s[i])
 			keep, quoted = len(b), true // an escaped element is never NULL
@@ -262,7 +264,7 @@ func (p *arrayParser) word() (text string, quoted bool, err error) {
 			}
 		}
 	}
-	return "", false, p.malformed("Unexpected end of input.")
+	return "", false, p.errMalformed("Unexpected end of input.")
 }
 
 func appendArray(dst []byte, v Value, env *Env) []byte {
@@ -298,7 +300,7 @@ func (a *arrayView) appendLevel(dst []byte, d, at, n int, env *Env) []byte {
 		switch {
 		case d+1 < a.ndim:
 			dst = a.appendLevel(dst, d+1, i, step, env)
-		case a.null(i):
+		case a.isNull(i):
 			dst = append(dst, "NULL"...)
 		default:
 			start := len(dst)

@@ -93,12 +93,12 @@ func DecodeBatch(p []byte) (b *Batch, rest []byte, err error) {
 		return nil, nil, errWire("batch of an unknown version")
 	}
 	s := aliasString(p[1:])
-	cols, w := uvarint(s)
+	cols, w := readUvarint(s)
 	if w == 0 || cols > MaxBatchColumns || cols > uint64(len(s)) {
 		return nil, nil, errWire("batch has too many columns")
 	}
 	s = s[w:]
-	rows, w := uvarint(s)
+	rows, w := readUvarint(s)
 	if w == 0 || rows > MaxBatchRows {
 		return nil, nil, errWire("batch has too many rows")
 	}
@@ -118,7 +118,7 @@ func decodeVec(v *Vec, s string, rows int) (string, error) {
 		return "", errWire("column of an unknown type")
 	}
 	v.Type, v.n = t, rows
-	words, w := uvarint(s)
+	words, w := readUvarint(s)
 	if w == 0 || words > uint64(rows+63)/64 || words*8 > uint64(len(s)-w) {
 		return "", errWire("malformed null bitmap")
 	}

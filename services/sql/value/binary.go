@@ -58,9 +58,9 @@ type binaryReader struct {
 	env *Env
 }
 
-func (r *binaryReader) truncated() bool { return r.Err() != nil }
-func (r *binaryReader) int16() int      { return int(int16(r.Uint16())) }
-func (r *binaryReader) int32() int      { return int(int32(r.Uint32())) }
+func (r *binaryReader) isTruncated() bool { return r.Err() != nil }
+func (r *binaryReader) readInt16() int    { return int(int16(r.Uint16())) }
+func (r *binaryReader) readInt32() int    { return int(int32(r.Uint32())) }
 
 func errBinary(format string, args ...any) error {
 	return dberr.New(dberr.InvalidBinaryRepresentation, format, args...)
@@ -86,11 +86,11 @@ func ParseBinary(t Type, b []byte) (Value, error) { return ParseBinaryOf(t, b, n
 func parseBinary(t Type, b []byte, env *Env, depth int) (Value, error) {
 	var r binaryReader // A composite literal is built in a temporary and copied, which is measurably slower.
 	r.Reader, r.env = bytereader.New(b), env
-	v, err := r.value(t, depth)
+	v, err := r.readValue(t, depth)
 	switch {
 	case err != nil:
 		return Value{}, err
-	case r.truncated():
+	case r.isTruncated():
 		return Value{}, errShortBinary()
 	case r.Len() > 0:
 		return Value{}, errBinary("incorrect binary data format")
@@ -98,7 +98,7 @@ func parseBinary(t Type, b []byte, env *Env, depth int) (Value, error) {
 	return v, nil
 }
 
-func (r *binaryReader) value(t Type, depth int) (Value, error) {
+func (r *binaryReader) readValue(t Type, depth int) (Value, error) {
 	v := Value{kind: t.Kind}
 	switch t.Kind {
 	case Bool:
@@ -109,9 +109,9 @@ func (r *binaryReader) value(t Type, depth int) (Value, error) {
 	case Char:
 		v.n = int64(r.Byte())
 	case Int2:
-		v.n = int64(r.int16())
+		v.n = int64(r.readInt16())
 	case Int4:
-		v.n = int64(r.int32())
+		v.n = int64(r.readInt32())
 	case OID, XID, CID, Regclass, Regtype, Regproc, Regnamespace, Regrole, Regprocedure, Regoper:
 		v.n = int64(r.Uint32())
 	case Int8:
@@ -121,9 +121,9 @@ func (r *binaryReader) value(t Type, depth int) (Value, error) {
 	case Float4:
 		v = NewFloat(Float4, float64(math.Float32frombits(r.Uint32())))
 	case Date, Time, TimeTZ, Timestamp, Timestamptz, Interval:
-		return r.datetime(t.Kind)
+		return r.readDatetime(t.Kind)
 	case Numeric:
-		return r.numeric()
+		return r.readNumeric()
 	case UUID:
 		v.s = string(r.Take(16))
 	case Text, Varchar, Bpchar, Unknown, CString, Name:
@@ -138,23 +138,23 @@ func (r *binaryReader) value(t Type, depth int) (Value, error) {
 		v.s = string(r.Take(r.Len()))
 		return v, ValidateJSON(v.s)
 	case JSONB:
-		if version := r.Byte(); version != 1 && !r.truncated() {
+		if version := r.Byte(); version != 1 && !r.isTruncated() {
 			return Value{}, dberr.New(dberr.Internal, "unsupported jsonb version number %d", version)
 		}
 		return ParseJSON(string(r.Take(r.Len())))
 	case Array:
-		return r.array(t, depth)
+		return r.readArray(t, depth)
 	case Record:
 		if t.Ref != 0 {
-			return r.composite(t, depth)
+			return r.readComposite(t, depth)
 		}
-		return r.record(depth)
+		return r.readRecord(depth)
 	case Enum:
 		return parseEnum(t, string(r.Take(r.Len())), r.env)
 	case Int2Vector, OIDVector:
 		return r.intVector(t.Kind, depth)
 	case TID:
-		return r.tid(), nil
+		return r.readTID(), nil
 	case Bit, Varbit:
 		v.s = string(r.Take(r.Len()))
 		if !checkShallow(t, v.s) {
@@ -165,12 +165,12 @@ func (r *binaryReader) value(t Type, depth int) (Value, error) {
 		n := int(r.Uint16())
 		r.Uint16()
 		v.s = string(r.Take(4 * n))
-		if r.truncated() {
+		if r.isTruncated() {
 			return v, nil
 		}
 		return CheckVector(v)
 	case Inet:
-		return r.inet()
+		return r.readInet()
 	case Void:
 		r.Take(r.Len())
 	default:
@@ -180,11 +180,11 @@ func (r *binaryReader) value(t Type, depth int) (Value, error) {
 	return v, nil
 }
 
-func (r *binaryReader) datetime(k Kind) (Value, error) {
+func (r *binaryReader) readDatetime(k Kind) (Value, error) {
 	v := Value{kind: k}
 	switch k {
 	case Date:
-		v.n = int64(r.int32())
+		v.n = int64(r.readInt32())
 		if IsFinite(v) && (v.n < calendar.MinDate || v.n >= calendar.EndDate) {
 			return Value{}, calendar.ErrDateRange()
 		}
@@ -196,7 +196,7 @@ func (r *binaryReader) datetime(k Kind) (Value, error) {
 	case TimeTZ:
 		v.n = int64(r.Uint64())
 		v.s = string(r.Take(4))
-		if r.truncated() {
+		if r.isTruncated() {
 			return Value{}, nil
 		}
 		if v.n < 0 || v.n > calendar.UsecPerDay {
@@ -216,12 +216,12 @@ func (r *binaryReader) datetime(k Kind) (Value, error) {
 	return v, nil
 }
 
-func (r *binaryReader) array(t Type, depth int) (Value, error) {
-	ndim, flags := r.int32(), r.int32()
+func (r *binaryReader) readArray(t Type, depth int) (Value, error) {
+	ndim, flags := r.readInt32(), r.readInt32()
 	oid := r.Uint32()
 	elem, known := ByOID(oid)
 	switch {
-	case r.truncated():
+	case r.isTruncated():
 		return Value{}, nil
 	case depth == 0 || ndim < 0 || ndim > maxArrayDims:
 		return Value{}, errBinary("invalid number of dimensions: %d", ndim)
@@ -235,7 +235,7 @@ func (r *binaryReader) array(t Type, depth int) (Value, error) {
 	}
 	dims, n := make([]Dim, ndim), 1
 	for i := range dims {
-		dims[i] = Dim{Len: int32(r.int32()), Lower: int32(r.int32())}
+		dims[i] = Dim{Len: int32(r.readInt32()), Lower: int32(r.readInt32())}
 		if dims[i].Len < 0 || int64(dims[i].Lower)+int64(dims[i].Len) > math.MaxInt32 {
 			return Value{}, errArraySize()
 		}
@@ -247,12 +247,12 @@ func (r *binaryReader) array(t Type, depth int) (Value, error) {
 		n = 0
 	}
 	// Every element takes at least four bytes.
-	if r.truncated() || n > r.Len()/4 {
+	if r.isTruncated() || n > r.Len()/4 {
 		return Value{}, errShortBinary()
 	}
 	elems := NewArrayBuilder(t.Elem, r.env)
 	for range n {
-		v, err := r.item(t.ElemType().Bare(), depth)
+		v, err := r.readItem(t.ElemType().Bare(), depth)
 		if err == nil {
 			err = elems.Add(v)
 		}
@@ -260,7 +260,7 @@ func (r *binaryReader) array(t Type, depth int) (Value, error) {
 			return Value{}, err
 		}
 	}
-	if r.truncated() {
+	if r.isTruncated() {
 		return Value{}, errShortBinary()
 	}
 	return elems.Done(dims)
@@ -273,10 +273,10 @@ func sameBinary(a, b Kind) bool {
 		a != Float4 && b != Float4
 }
 
-// item reads a length and a value; length -1 is NULL.
-func (r *binaryReader) item(t Type, depth int) (Value, error) {
-	n := r.int32()
-	if n == -1 || r.truncated() {
+// readItem reads a length and a value; length -1 is NULL.
+func (r *binaryReader) readItem(t Type, depth int) (Value, error) {
+	n := r.readInt32()
+	if n == -1 || r.isTruncated() {
 		return Value{}, nil
 	}
 	if n < -1 || n > r.Len() {
@@ -285,8 +285,8 @@ func (r *binaryReader) item(t Type, depth int) (Value, error) {
 	return parseBinary(t, r.Take(n), r.env, depth-1)
 }
 
-func (r *binaryReader) record(depth int) (Value, error) {
-	n := r.int32()
+func (r *binaryReader) readRecord(depth int) (Value, error) {
+	n := r.readInt32()
 	if depth == 0 || n < 0 || n > maxRecordFields {
 		return Value{}, errBinary("wrong number of columns: %d", n)
 	}
@@ -294,14 +294,14 @@ func (r *binaryReader) record(depth int) (Value, error) {
 	var fields []Value
 	for range n {
 		oid := r.Uint32()
-		if r.truncated() {
+		if r.isTruncated() {
 			return Value{}, nil
 		}
 		t, ok := ByOID(oid)
 		if !ok {
 			return Value{}, errBinary("type with OID %d is not known", oid)
 		}
-		v, err := r.item(t, depth)
+		v, err := r.readItem(t, depth)
 		if err != nil {
 			return Value{}, err
 		}
@@ -315,7 +315,7 @@ func (r *binaryReader) intVector(k Kind, depth int) (Value, error) {
 	if k == OIDVector {
 		elem = OID
 	}
-	a, err := r.array(ArrayOf(elem), depth)
+	a, err := r.readArray(ArrayOf(elem), depth)
 	if err != nil || a.IsNull() {
 		return Value{}, err
 	}
@@ -330,10 +330,10 @@ func (r *binaryReader) intVector(k Kind, depth int) (Value, error) {
 	return NewIntVector(k, ns), nil
 }
 
-func (r *binaryReader) inet() (Value, error) {
+func (r *binaryReader) readInet() (Value, error) {
 	family, bits, cidr, size := r.Byte(), int(r.Byte()), r.Byte(), int(r.Byte())
 	addr, ok := netip.AddrFromSlice(r.Take(size))
-	if r.truncated() {
+	if r.isTruncated() {
 		return Value{}, nil
 	}
 	if !ok || cidr > 1 || addr.Is4() != (family == 2) || bits > addr.BitLen() {

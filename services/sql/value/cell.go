@@ -53,7 +53,7 @@ func cellValue(t Type, c string) Value {
 		if c[0] == 'N' {
 			return Value{kind: Numeric, s: c[1:]}
 		}
-		n, _ := varint(c[3:])
+		n, _ := readVarint(c[3:])
 		return Value{kind: Numeric, scale: uint16(c[1])<<8 | uint16(c[2]), n: n}
 	case TimeTZ:
 		return Value{kind: TimeTZ, n: int64(beUint64(c)), s: c[8:]}
@@ -81,7 +81,7 @@ func checkShallow(t Type, c string) bool {
 	switch t.Kind {
 	case Numeric:
 		if len(c) > 3 && c[0] == 'n' {
-			_, w := varint(c[3:])
+			_, w := readVarint(c[3:])
 			return w > 0 && 3+w == len(c) && int(c[1])<<8|int(c[2]) <= decimal.MaxScale
 		}
 		return len(c) > 0 && c[0] == 'N' && checkNumeric(c[1:])
@@ -125,9 +125,9 @@ func checkFixed(k Kind, n int64) bool {
 	return true
 }
 
-// varint reads a zigzag varint; the second result is its length, 0 if c does not
+// readVarint reads a zigzag varint; the second result is its length, 0 if c does not
 // hold one.
-func varint(c string) (int64, int) {
-	u, n := uvarint(c)
+func readVarint(c string) (int64, int) {
+	u, n := readUvarint(c)
 	return int64(u>>1) ^ -int64(u&1), n
 }

@@ -72,24 +72,24 @@ func CompareNulls(a, b Value, desc, nullsFirst bool) int {
 func Hash(seed uint64, v Value) uint64 {
 	switch v.kind {
 	case Null:
-		return mix(seed, 0x9e3779b97f4a7c15)
+		return mixHash(seed, 0x9e3779b97f4a7c15)
 	case Float4, Float8:
-		return mix(seed, orderedFloat(v.Float()))
+		return mixHash(seed, orderedFloat(v.Float()))
 	case Numeric, TimeTZ, Interval, JSONB, Array, Record, Vector:
 		// Equal values have equal keys.
 		var buf [128]byte
-		return mix(seed, xxhash.Sum64(appendKeyBody(buf[:0], v)))
+		return mixHash(seed, xxhash.Sum64(appendKeyBody(buf[:0], v)))
 	case Bpchar:
-		return mix(seed, xxhash.Sum64String(trimBlanks(v.s)))
+		return mixHash(seed, xxhash.Sum64String(trimBlanks(v.s)))
 	}
 	if v.kind.IsFixed() {
-		return mix(seed, uint64(v.n))
+		return mixHash(seed, uint64(v.n))
 	}
-	return mix(seed, xxhash.Sum64String(v.s))
+	return mixHash(seed, xxhash.Sum64String(v.s))
 }
 
-// mix is the finalizer of splitmix64 (Steele, Lea, Flood 2014) over both words.
-func mix(seed, x uint64) uint64 {
+// mixHash is the finalizer of splitmix64 (Steele, Lea, Flood 2014) over both words.
+func mixHash(seed, x uint64) uint64 {
 	x += seed*0x9e3779b97f4a7c15 + 0x632be59bd9b4e019
 	x = (x ^ x>>30) * 0xbf58476d1ce4e5b9
 	x = (x ^ x>>27) * 0x94d049bb133111eb

@@ -105,12 +105,12 @@ func ParseBinaryOf(t Type, b []byte, env *Env) (Value, error) {
 	return parseBinary(t, b, env.orDefault(), maxCellDepth)
 }
 
-func (r *binaryReader) composite(t Type, depth int) (Value, error) {
+func (r *binaryReader) readComposite(t Type, depth int) (Value, error) {
 	fields, err := r.env.FieldsOf(t)
 	if err != nil {
 		return Value{}, err
 	}
-	if n := r.int32(); n != len(fields) && !r.truncated() {
+	if n := r.readInt32(); n != len(fields) && !r.isTruncated() {
 		return Value{}, dberr.New(dberr.DatatypeMismatch, "wrong number of columns: %d, expected %d", n, len(fields))
 	}
 	vals := make([]Value, len(fields))
@@ -120,7 +120,7 @@ func (r *binaryReader) composite(t Type, depth int) (Value, error) {
 			return Value{}, dberr.New(dberr.DatatypeMismatch, "binary data has type %d (%s) instead of expected %d (%s) in record column %d",
 				oid, FormatType(got), f.OID, FormatType(f.Type.Bare()), i+1)
 		}
-		if vals[i], err = r.item(f.Type, depth); err != nil {
+		if vals[i], err = r.readItem(f.Type, depth); err != nil {
 			return Value{}, err
 		}
 		if vals[i], err = ApplyTypmod(vals[i], f.Type, false); err != nil {

@@ -41,8 +41,8 @@ type jsonFrame struct {
 	ent, end, buf, keys int  // where the container's parts begin
 }
 
-// begin prepares the builder for the next value.
-func (b *JSONBuilder) begin() {
+// beginValue prepares the builder for the next value.
+func (b *JSONBuilder) beginValue() {
 	if len(b.frames) == 0 {
 		if len(b.buf) > 0 {
 			b.fail("two values at the root")
@@ -57,8 +57,8 @@ func (b *JSONBuilder) begin() {
 	}
 }
 
-// end finishes the value that was started with begin.
-func (b *JSONBuilder) end(start int) {
+// endValue finishes the value that was started with begin.
+func (b *JSONBuilder) endValue(start int) {
 	if b.err != nil {
 		return
 	}
@@ -79,7 +79,7 @@ func (b *JSONBuilder) end(start int) {
 		written += jsonEndSize
 	}
 	if b.limited {
-		b.err = b.limit.add(written, len(b.buf)+len(b.keys)+jsonEntrySize*len(b.ents)+jsonEndSize*len(b.ends))
+		b.err = b.limit.recordWrite(written, len(b.buf)+len(b.keys)+jsonEntrySize*len(b.ents)+jsonEndSize*len(b.ends))
 	}
 }
 
@@ -89,29 +89,29 @@ func (b *JSONBuilder) fail(what string) {
 	}
 }
 
-func (b *JSONBuilder) scalar(parts ...string) {
-	b.begin()
+func (b *JSONBuilder) addScalar(parts ...string) {
+	b.beginValue()
 	start := len(b.buf)
 	for _, p := range parts {
 		b.buf = append(b.buf, p...)
 	}
-	b.end(start)
+	b.endValue(start)
 }
 
 // Null adds a null.
-func (b *JSONBuilder) Null() { b.scalar("n") }
+func (b *JSONBuilder) Null() { b.addScalar("n") }
 
 // Bool adds a boolean.
 func (b *JSONBuilder) Bool(x bool) {
 	if x {
-		b.scalar("t")
+		b.addScalar("t")
 	} else {
-		b.scalar("f")
+		b.addScalar("f")
 	}
 }
 
 // Str adds a string.
-func (b *JSONBuilder) Str(s string) { b.scalar("s", s) }
+func (b *JSONBuilder) Str(s string) { b.addScalar("s", s) }
 
 // Number adds a Numeric; it must be finite.
 func (b *JSONBuilder) Number(v Value) {
@@ -119,10 +119,10 @@ func (b *JSONBuilder) Number(v Value) {
 		b.fail("number is not finite")
 		return
 	}
-	b.begin()
+	b.beginValue()
 	start := len(b.buf)
 	b.buf = appendCell(append(b.buf, tagNumber), v)
-	b.end(start)
+	b.endValue(start)
 }
 
 // Int adds an integer.
@@ -134,7 +134,7 @@ func (b *JSONBuilder) Node(n Node) {
 		b.Null()
 		return
 	}
-	b.scalar(n.b)
+	b.addScalar(n.b)
 }
 
 // Key adds the key of the value that comes next.
@@ -150,13 +150,13 @@ func (b *JSONBuilder) Key(k string) {
 }
 
 // BeginObject opens an object.
-func (b *JSONBuilder) BeginObject() { b.open(true) }
+func (b *JSONBuilder) BeginObject() { b.openContainer(true) }
 
 // BeginArray opens an array.
-func (b *JSONBuilder) BeginArray() { b.open(false) }
+func (b *JSONBuilder) BeginArray() { b.openContainer(false) }
 
-func (b *JSONBuilder) open(object bool) {
-	b.begin()
+func (b *JSONBuilder) openContainer(object bool) {
+	b.beginValue()
 	if len(b.frames) >= jsonscan.MaxDepth && b.err == nil {
 		b.err = jsonscan.ErrDepth()
 	}
@@ -180,7 +180,7 @@ func (b *JSONBuilder) End() {
 	}
 	b.keys, b.ents, b.ends = b.keys[:f.keys], b.ents[:f.ent], b.ends[:f.end]
 	b.frames = b.frames[:len(b.frames)-1]
-	b.end(f.buf)
+	b.endValue(f.buf)
 }
 
 // packArray inserts the header of an array before its elements, which are in buf from start on.

@@ -54,7 +54,7 @@ func (n Node) appendText(dst []byte, level int) []byte {
 		dst = append(dst, '[')
 		for i := range n.Len() {
 			dst = appendBreak(dst, i, level)
-			dst = n.Elem(i).appendText(dst, deeper(level))
+			dst = n.Elem(i).appendText(dst, nextIndentLevel(level))
 		}
 		return append(appendIndent(dst, level), ']')
 	case NodeObject:
@@ -62,14 +62,14 @@ func (n Node) appendText(dst []byte, level int) []byte {
 		for i := range n.Len() {
 			dst = appendBreak(dst, i, level)
 			dst = append(AppendJSONString(dst, n.Key(i)), ": "...)
-			dst = n.Val(i).appendText(dst, deeper(level))
+			dst = n.Val(i).appendText(dst, nextIndentLevel(level))
 		}
 		return append(appendIndent(dst, level), '}')
 	}
 	return dst
 }
 
-func deeper(level int) int {
+func nextIndentLevel(level int) int {
 	if level < 0 {
 		return level
 	}
@@ -84,7 +84,7 @@ func appendBreak(dst []byte, i, level int) []byte {
 			return append(dst, ' ')
 		}
 	}
-	return appendIndent(dst, deeper(level))
+	return appendIndent(dst, nextIndentLevel(level))
 }
 
 func appendIndent(dst []byte, level int) []byte {

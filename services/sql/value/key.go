@@ -53,12 +53,12 @@ func AppendKey(dst []byte, v Value, desc, nullsFirst bool) []byte {
 	at := len(dst)
 	dst = appendKeyBody(dst, v)
 	if desc {
-		invert(dst[at:])
+		invertBytes(dst[at:])
 	}
 	return dst
 }
 
-func invert(b []byte) {
+func invertBytes(b []byte) {
 	for i := range b {
 		b[i] = ^b[i]
 	}
@@ -251,7 +251,7 @@ func appendNumericKey(dst []byte, v Value) []byte {
 	}
 	dst = append(dst, 0)
 	if neg {
-		invert(dst[at:])
+		invertBytes(dst[at:])
 	}
 	return dst
 }

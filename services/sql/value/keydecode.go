@@ -14,7 +14,7 @@ import (
 // may alias key. The result equals the encoded value, but may differ in form (see KeyExact).
 func DecodeKey(t Type, key []byte, desc, nullsFirst bool) (v Value, rest []byte, err error) {
 	d := keyDecoder{b: key}
-	switch tag := d.byte(); {
+	switch tag := d.readByte(); {
 	case d.bad:
 	case tag == keyNull0 && nullsFirst || tag == keyNull1 && !nullsFirst:
 		return Value{}, d.b, nil
@@ -22,7 +22,7 @@ func DecodeKey(t Type, key []byte, desc, nullsFirst bool) (v Value, rest []byte,
 		if desc {
 			d.mask = 0xff
 		}
-		v = d.value(t, maxCellDepth)
+		v = d.readValue(t, maxCellDepth)
 	default:
 		d.bad = true
 	}
@@ -40,8 +40,8 @@ type keyDecoder struct {
 	bad  bool
 }
 
-// uint reads n bytes, big endian.
-func (d *keyDecoder) uint(n int) uint64 {
+// readUint reads n bytes, big endian.
+func (d *keyDecoder) readUint(n int) uint64 {
 	if len(d.b) < n {
 		d.bad = true
 		d.b = nil
@@ -55,14 +55,14 @@ func (d *keyDecoder) uint(n int) uint64 {
 	return u
 }
 
-func (d *keyDecoder) byte() byte     { return byte(d.uint(1)) }
-func (d *keyDecoder) int32() int32   { return int32(uint32(d.uint(4)) ^ 1<<31) }
-func (d *keyDecoder) int64() int64   { return int64(d.uint(8) ^ 1<<63) }
-func (d *keyDecoder) fail() Value    { d.bad = true; d.b = nil; return Value{} }
-func (d *keyDecoder) float() float64 { return floatOrdered(d.uint(8)) }
+func (d *keyDecoder) readByte() byte     { return byte(d.readUint(1)) }
+func (d *keyDecoder) readInt32() int32   { return int32(uint32(d.readUint(4)) ^ 1<<31) }
+func (d *keyDecoder) readInt64() int64   { return int64(d.readUint(8) ^ 1<<63) }
+func (d *keyDecoder) fail() Value        { d.bad = true; d.b = nil; return Value{} }
+func (d *keyDecoder) readFloat() float64 { return floatOrdered(d.readUint(8)) }
 
-// raw reads n bytes as a string, without copying them if possible.
-func (d *keyDecoder) raw(n int) string {
+// readRaw reads n bytes as a string, without copying them if possible.
+func (d *keyDecoder) readRaw(n int) string {
 	if len(d.b) < n {
 		d.fail()
 		return ""
@@ -73,16 +73,16 @@ func (d *keyDecoder) raw(n int) string {
 		return aliasString(s)
 	}
 	s = bytes.Clone(s)
-	invert(s)
+	invertBytes(s)
 	return aliasString(s)
 }
 
-// str reads an escaped string.
-func (d *keyDecoder) str() string {
+// readString reads an escaped string.
+func (d *keyDecoder) readString() string {
 	zero := d.mask // how a zero byte appears in b
 	at := bytes.IndexByte(d.b, zero)
 	if at >= 0 && at+1 < len(d.b) && d.b[at+1]^d.mask == keyEnd {
-		s := d.raw(at)
+		s := d.readRaw(at)
 		d.b = d.b[2:]
 		return s
 	}
@@ -110,61 +110,61 @@ func (d *keyDecoder) str() string {
 	}
 }
 
-// value reads the body of a value of type t. depth is the number of nesting levels that are still
+// readValue reads the body of a value of type t. depth is the number of nesting levels that are still
 // allowed.
-func (d *keyDecoder) value(t Type, depth int) Value {
+func (d *keyDecoder) readValue(t Type, depth int) Value {
 	switch t.Kind {
 	case Float4, Float8:
-		return NewFloat(t.Kind, d.float())
+		return NewFloat(t.Kind, d.readFloat())
 	case Numeric:
-		return d.numeric()
+		return d.readNumeric()
 	case Bpchar:
-		s := d.str()
+		s := d.readString()
 		if t.Mod > 0 && !d.bad {
 			s = padBlanks(s, int(t.Typmod())-4)
 		}
 		return Value{kind: Bpchar, s: s}
 	case UUID:
-		return Value{kind: UUID, s: d.raw(16)}
+		return Value{kind: UUID, s: d.readRaw(16)}
 	case TimeTZ:
-		usec, west := d.int64(), int32(0)
-		west = d.int32()
+		usec, west := d.readInt64(), int32(0)
+		west = d.readInt32()
 		return NewTimeTZ(usec-int64(west)*calendar.UsecPerSec, west)
 	case Interval:
-		return d.interval()
+		return d.readInterval()
 	case Array:
-		return d.array(t.Elem, depth)
+		return d.readArray(t.Elem, depth)
 	case Record:
-		return d.record(depth)
+		return d.readRecord(depth)
 	case JSONB:
-		return d.json()
+		return d.readJSON()
 	case Vector:
-		return d.vector()
+		return d.readVector()
 	case Bit, Varbit:
-		s := d.str()
-		s = d.raw(4) + s
+		s := d.readString()
+		s = d.readRaw(4) + s
 		if !d.bad && !checkShallow(t, s) {
 			return d.fail()
 		}
 		return Value{kind: t.Kind, s: s}
 	}
 	if !t.Kind.IsFixed() {
-		return Value{kind: t.Kind, s: d.str()}
+		return Value{kind: t.Kind, s: d.readString()}
 	}
 	n := int64(0)
 	switch elemWidth(t.Kind) {
 	case 1:
-		n = int64(d.byte())
+		n = int64(d.readByte())
 	case 2:
-		n = int64(int16(uint16(d.uint(2)) ^ 1<<15))
+		n = int64(int16(uint16(d.readUint(2)) ^ 1<<15))
 	case 4:
 		if unsignedKey(t.Kind) {
-			n = int64(d.uint(4))
+			n = int64(d.readUint(4))
 		} else {
-			n = int64(d.int32())
+			n = int64(d.readInt32())
 		}
 	default:
-		n = d.int64()
+		n = d.readInt64()
 	}
 	if !checkFixed(t.Kind, n) {
 		return d.fail()
@@ -172,8 +172,8 @@ func (d *keyDecoder) value(t Type, depth int) Value {
 	return Value{kind: t.Kind, n: n}
 }
 
-func (d *keyDecoder) numeric() Value {
-	class := d.byte()
+func (d *keyDecoder) readNumeric() Value {
+	class := d.readByte()
 	switch class {
 	case keyNumNegInf:
 		return NumericInf(-1)
@@ -191,12 +191,12 @@ func (d *keyDecoder) numeric() Value {
 	if neg {
 		d.mask = ^d.mask
 	}
-	exp := int(d.uint(3)) - keyExpBias
+	exp := int(d.readUint(3)) - keyExpBias
 	end := bytes.IndexByte(d.b, d.mask)
 	if end < 1 || end > decimal.MaxMagnitude*2 {
 		return d.fail()
 	}
-	v := d.decimal(d.b[:end], exp, neg)
+	v := d.buildDecimal(d.b[:end], exp, neg)
 	if !d.bad {
 		d.b = d.b[end+1:]
 	}
@@ -206,8 +206,8 @@ func (d *keyDecoder) numeric() Value {
 	return v
 }
 
-// decimal builds 0.pairs * 10^exp.
-func (d *keyDecoder) decimal(pairs []byte, exp int, neg bool) Value {
+// buildDecimal builds 0.pairs * 10^exp.
+func (d *keyDecoder) buildDecimal(pairs []byte, exp int, neg bool) Value {
 	n := 2 * len(pairs)
 	var small uint64
 	var text []byte
@@ -260,8 +260,8 @@ func (d *keyDecoder) decimal(pairs []byte, exp int, neg bool) Value {
 	return packNumeric(coef, scale)
 }
 
-func (d *keyDecoder) interval() Value {
-	days, usec := d.int64(), d.int64()
+func (d *keyDecoder) readInterval() Value {
+	days, usec := d.readInt64(), d.readInt64()
 	if d.bad || usec < 0 || usec >= calendar.UsecPerDay {
 		return d.fail()
 	}
@@ -284,19 +284,19 @@ func (d *keyDecoder) interval() Value {
 	return NewInterval(int32(months), int32(days), usec)
 }
 
-func (d *keyDecoder) array(elem Kind, depth int) Value {
+func (d *keyDecoder) readArray(elem Kind, depth int) Value {
 	if depth == 0 || elem == Array {
 		return d.fail()
 	}
 	var elems []Value
 	for {
-		switch tag := d.byte(); {
+		switch tag := d.readByte(); {
 		case d.bad:
 			return Value{}
 		case tag == 0:
 			return d.arrayEnd(elem, elems)
 		case tag == keyValue:
-			elems = append(elems, d.value(Of(elem), depth-1))
+			elems = append(elems, d.readValue(Of(elem), depth-1))
 		case tag == keyNull1:
 			elems = append(elems, Value{})
 		default:
@@ -309,16 +309,16 @@ func (d *keyDecoder) array(elem Kind, depth int) Value {
 }
 
 func (d *keyDecoder) arrayEnd(elem Kind, elems []Value) Value {
-	ndim := int(d.byte())
+	ndim := int(d.readByte())
 	if ndim > maxArrayDims || ndim == 0 != (len(elems) == 0) {
 		return d.fail()
 	}
 	dims := make([]Dim, ndim)
 	for i := range dims {
-		dims[i].Len = d.int32()
+		dims[i].Len = d.readInt32()
 	}
 	for i := range dims {
-		dims[i].Lower = d.int32()
+		dims[i].Lower = d.readInt32()
 		if dims[i].Len < 1 {
 			return d.fail()
 		}
@@ -333,24 +333,24 @@ func (d *keyDecoder) arrayEnd(elem Kind, elems []Value) Value {
 	return v
 }
 
-func (d *keyDecoder) record(depth int) Value {
+func (d *keyDecoder) readRecord(depth int) Value {
 	if depth == 0 {
 		return d.fail()
 	}
 	var types []Type
 	var fields []Value
 	for {
-		tag := d.byte()
+		tag := d.readByte()
 		if tag == 0 && !d.bad {
 			return NewRecord(types, fields)
 		}
-		t := Type{Kind: Kind(d.byte()), Elem: Kind(d.byte())}
+		t := Type{Kind: Kind(d.readByte()), Elem: Kind(d.readByte())}
 		if d.bad || tag != keyValue || !t.Kind.Known() || !t.Elem.Known() || len(fields) >= maxRecordFields {
 			return d.fail()
 		}
-		switch d.byte() {
+		switch d.readByte() {
 		case keyValue:
-			fields = append(fields, d.value(t, depth-1))
+			fields = append(fields, d.readValue(t, depth-1))
 		case keyNull1:
 			fields = append(fields, Value{})
 		default:
@@ -363,23 +363,23 @@ func (d *keyDecoder) record(depth int) Value {
 	}
 }
 
-func (d *keyDecoder) vector() Value {
+func (d *keyDecoder) readVector() Value {
 	var xs []float32
 	for {
-		switch tag := d.byte(); {
+		switch tag := d.readByte(); {
 		case d.bad || tag > keyValue || len(xs) > MaxVectorDims:
 			return d.fail()
 		case tag == 0:
 			return NewVector(xs)
 		}
-		xs = append(xs, float32(d.float()))
+		xs = append(xs, float32(d.readFloat()))
 	}
 }
 
-func (d *keyDecoder) json() Value {
-	rank := d.byte()
+func (d *keyDecoder) readJSON() Value {
+	rank := d.readByte()
 	var b JSONBuilder
-	d.node(&b, jsonscan.MaxDepth)
+	d.readNode(&b, jsonscan.MaxDepth)
 	if d.bad {
 		return Value{}
 	}
@@ -390,8 +390,8 @@ func (d *keyDecoder) json() Value {
 	return v
 }
 
-func (d *keyDecoder) node(b *JSONBuilder, depth int) {
-	k := NodeKind(d.byte())
+func (d *keyDecoder) readNode(b *JSONBuilder, depth int) {
+	k := NodeKind(d.readByte())
 	if d.bad || depth == 0 {
 		d.fail()
 		return
@@ -400,16 +400,16 @@ func (d *keyDecoder) node(b *JSONBuilder, depth int) {
 	case NodeNull:
 		b.Null()
 	case NodeString:
-		b.Str(d.str())
+		b.Str(d.readString())
 	case NodeNumber:
-		v := d.numeric()
+		v := d.readNumeric()
 		if d.bad || !NumericIsFinite(v) {
 			d.fail()
 			return
 		}
 		b.Number(v)
 	case NodeBool:
-		switch d.byte() {
+		switch d.readByte() {
 		case tagTrue:
 			b.Bool(true)
 		case tagFalse:
@@ -418,18 +418,18 @@ func (d *keyDecoder) node(b *JSONBuilder, depth int) {
 			d.fail()
 		}
 	case NodeArray:
-		n := d.uint(4)
+		n := d.readUint(4)
 		b.BeginArray()
 		for i := uint64(0); i < n && !d.bad; i++ {
-			d.node(b, depth-1)
+			d.readNode(b, depth-1)
 		}
 		b.End()
 	case NodeObject:
-		n := d.uint(4)
+		n := d.readUint(4)
 		b.BeginObject()
 		for i := uint64(0); i < n && !d.bad; i++ {
-			b.Key(d.str())
-			d.node(b, depth-1)
+			b.Key(d.readString())
+			d.readNode(b, depth-1)
 		}
 		b.End()
 	default:

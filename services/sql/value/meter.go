@@ -24,8 +24,8 @@ type decodeLimit struct {
 	written, checked int64
 }
 
-// add records that the decoder wrote n bytes and that the value now has size bytes.
-func (l *decodeLimit) add(n, size int) error {
+// recordWrite records that the decoder wrote n bytes and that the value now has size bytes.
+func (l *decodeLimit) recordWrite(n, size int) error {
 	if l.written += int64(n); l.written-l.checked < meterInterval {
 		return nil
 	}

@@ -111,9 +111,9 @@ func (n Node) Len() int {
 	return int(beUint32(n.b[1:]))
 }
 
-// span returns the start and end of entry i in a container's offset table. stride is the size of an
+// entrySpan returns the start and end of entry i in a container's offset table. stride is the size of an
 // entry, and at is the position of the offset within it.
-func (n Node) span(i, stride, at int) (start, end int) {
+func (n Node) entrySpan(i, stride, at int) (start, end int) {
 	if i > 0 {
 		start = int(beUint32(n.b[5+(i-1)*stride+at:]))
 	}
@@ -125,14 +125,14 @@ func (n Node) Elem(i int) Node {
 	if n.Kind() != NodeArray || i < 0 || i >= n.Len() {
 		return Node{}
 	}
-	start, end := n.span(i, 4, 0)
+	start, end := n.entrySpan(i, 4, 0)
 	base := 5 + 4*n.Len()
 	return Node{n.b[base+start : base+end]}
 }
 
 // Key returns key i of an object.
 func (n Node) Key(i int) string {
-	start, end := n.span(i, 8, 0)
+	start, end := n.entrySpan(i, 8, 0)
 	base := 5 + 8*n.Len()
 	return n.b[base+start : base+end]
 }
@@ -140,14 +140,14 @@ func (n Node) Key(i int) string {
 // Val returns the value of key i of an object.
 func (n Node) Val(i int) Node {
 	count := n.Len()
-	_, keys := n.span(count-1, 8, 0)
-	start, end := n.span(i, 8, 4)
+	_, keys := n.entrySpan(count-1, 8, 0)
+	start, end := n.entrySpan(i, 8, 4)
 	base := 5 + 8*count + keys
 	return Node{n.b[base+start : base+end]}
 }
 
-// find returns the index of key in an object, or the index at which it would be inserted.
-func (n Node) find(key string) (i int, found bool) {
+// findKey returns the index of key in an object, or the index at which it would be inserted.
+func (n Node) findKey(key string) (i int, found bool) {
 	count := n.Len()
 	i = sort.Search(count, func(i int) bool { return !keyLess(n.Key(i), key) })
 	return i, i < count && n.Key(i) == key
@@ -158,7 +158,7 @@ func (n Node) Field(key string) Node {
 	if n.Kind() != NodeObject {
 		return Node{}
 	}
-	if i, ok := n.find(key); ok {
+	if i, ok := n.findKey(key); ok {
 		return n.Val(i)
 	}
 	return Node{}
@@ -192,7 +192,7 @@ func checkNode(s string, depth int) bool {
 		n := Node{s}
 		base, prev := 5+4*n.Len(), 0
 		for i := range n.Len() {
-			_, end := n.span(i, 4, 0)
+			_, end := n.entrySpan(i, 4, 0)
 			if end < prev || end > len(s)-base || !checkNode(s[base+prev:base+end], depth-1) {
 				return false
 			}
@@ -213,7 +213,7 @@ func checkObject(s string, depth int) bool {
 	count := n.Len()
 	base, prev := 5+8*count, 0
 	for i := range count {
-		start, end := n.span(i, 8, 0)
+		start, end := n.entrySpan(i, 8, 0)
 		if end < prev || end > len(s)-base {
 			return false
 		}
@@ -224,7 +224,7 @@ func checkObject(s string, depth int) bool {
 	}
 	base, prev = base+prev, 0
 	for i := range count {
-		_, end := n.span(i, 8, 4)
+		_, end := n.entrySpan(i, 8, 4)
 		if end < prev || end > len(s)-base || !checkNode(s[base+prev:base+end], depth-1) {
 			return false
 		}

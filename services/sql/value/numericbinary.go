@@ -84,9 +84,9 @@ func appendNumericBinary(dst []byte, v Value) []byte {
 	return dst
 }
 
-func (r *binaryReader) numeric() (Value, error) {
-	count, weight, sign, scale := r.int16(), r.int16(), r.Uint16(), r.int16()
-	if r.truncated() {
+func (r *binaryReader) readNumeric() (Value, error) {
+	count, weight, sign, scale := r.readInt16(), r.readInt16(), r.Uint16(), r.readInt16()
+	if r.isTruncated() {
 		return Value{}, nil
 	}
 	if count < 0 || count > r.Len()/2 {

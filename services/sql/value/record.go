@@ -78,7 +78,7 @@ func (r *recordReader) next() bool {
 	}
 	r.i++
 	if r.named {
-		n, w := uvarint(r.s)
+		n, w := readUvarint(r.s)
 		r.name, r.s = r.s[w:w+int(n)], r.s[w+int(n):]
 	}
 	var ok bool
@@ -94,7 +94,7 @@ func (r *recordReader) next() bool {
 		r.val = Value{kind: r.typ.Kind, n: int64(beUint64(r.s))}
 		r.s = r.s[8:]
 	default:
-		n, w := uvarint(r.s)
+		n, w := readUvarint(r.s)
 		r.val = cellValue(r.typ, r.s[w:w+int(n)])
 		r.s = r.s[w+int(n):]
 	}
@@ -110,7 +110,7 @@ func checkRecord(s string, depth int) bool {
 	s = s[3:]
 	for range n {
 		if named {
-			l, w := uvarint(s)
+			l, w := readUvarint(s)
 			if w == 0 || l > uint64(len(s)-w) {
 				return false
 			}
@@ -130,7 +130,7 @@ func checkRecord(s string, depth int) bool {
 			}
 			s = s[8:]
 		default:
-			l, w := uvarint(s)
+			l, w := readUvarint(s)
 			if w == 0 || l > uint64(len(s)-w) || !checkCell(t, s[w:w+int(l)], depth) {
 				return false
 			}

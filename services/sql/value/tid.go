@@ -35,7 +35,7 @@ func tidParts(s string) (block uint32, offset uint16) {
 	return block, offset
 }
 
-func (r *binaryReader) tid() Value {
+func (r *binaryReader) readTID() Value {
 	block := r.Uint32()
 	return newTID(block, r.Uint16())
 }

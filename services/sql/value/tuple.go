@@ -84,7 +84,7 @@ func DecodeTuple(tuple []byte, ids []uint32, types []Type, dst []Value) error {
 	s := aliasString(tuple[1:])
 	id, j := uint64(0), 0
 	for s != "" && j < len(ids) {
-		tag, w := uvarint(s)
+		tag, w := readUvarint(s)
 		if w == 0 {
 			return errTuple("bad column tag")
 		}
@@ -116,7 +116,7 @@ func decodeTupleColumn(s string, class byte, wanted bool, types []Type, dst []Va
 		}
 		return s, nil
 	case classInt:
-		n, w := varint(s)
+		n, w := readVarint(s)
 		if w == 0 {
 			return "", errTuple("bad integer")
 		}
@@ -139,7 +139,7 @@ func decodeTupleColumn(s string, class byte, wanted bool, types []Type, dst []Va
 		}
 		return s[8:], nil
 	}
-	n, w := uvarint(s)
+	n, w := readUvarint(s)
 	if w == 0 || n > uint64(len(s)-w) {
 		return "", errTuple("bad length")
 	}

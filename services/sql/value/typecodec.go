@@ -30,12 +30,12 @@ func typeAt(s string) (t Type, rest string, ok bool) {
 		return Type{}, "", false
 	}
 	t.Kind, t.Elem = Kind(s[0]), Kind(s[1])
-	mod, w := uvarint(s[2:])
+	mod, w := readUvarint(s[2:])
 	if w == 0 || mod > 1<<32-1 {
 		return Type{}, "", false
 	}
 	s = s[2+w:]
-	ref, w := uvarint(s)
+	ref, w := readUvarint(s)
 	if w == 0 || ref > 1<<32-1 || !t.Kind.Known() || !t.Elem.Known() {
 		return Type{}, "", false
 	}
@@ -43,9 +43,9 @@ func typeAt(s string) (t Type, rest string, ok bool) {
 	return t, s[w:], true
 }
 
-// uvarint reads an unsigned varint; the second result is its length, 0 if s does
+// readUvarint reads an unsigned varint; the second result is its length, 0 if s does
 // not hold one.
-func uvarint(s string) (uint64, int) {
+func readUvarint(s string) (uint64, int) {
 	var u uint64
 	for i := 0; i < len(s) && i < binary.MaxVarintLen64; i++ {
 		if i == binary.MaxVarintLen64-1 && s[i] > 1 {

@@ -37,7 +37,7 @@ func DecodeValue(b []byte) (v Value, rest []byte, err error) {
 		v = Value{kind: t.Kind, n: int64(beUint64(s))}
 		s = s[8:]
 	default:
-		n, w := uvarint(s)
+		n, w := readUvarint(s)
 		if w == 0 || n > uint64(len(s)-w) || !checkCell(t, s[w:w+int(n)], maxCellDepth) {
 			return Value{}, nil, errWire("malformed %s", t.Kind)
 		}
