@@ -93,7 +93,7 @@ func (p *jsonScanner) scanWord() error {
 		i++
 	}
 	p.pos = i
-	switch p.text() {
+	switch p.tokenText() {
 	case "true":
 		p.tok = jsonTrue
 	case "false":
@@ -170,7 +170,7 @@ func (p *jsonScanner) scanString() error {
 			return errJSON("Character with value 0x%02x must be escaped.", c)
 		case c == '\\':
 			var err error
-			if i, high, err = p.escape(i+1, high); err != nil {
+			if i, high, err = p.scanEscape(i+1, high); err != nil {
 				return err
 			}
 			continue
@@ -190,14 +190,14 @@ func (p *jsonScanner) scanString() error {
 	}
 }
 
-// escape reads what follows a backslash.
-func (p *jsonScanner) escape(i int, high rune) (int, rune, error) {
+// scanEscape reads what follows a backslash.
+func (p *jsonScanner) scanEscape(i int, high rune) (int, rune, error) {
 	if i >= len(p.s) {
 		p.pos = i
 		return 0, 0, p.badToken()
 	}
 	if p.s[i] == 'u' {
-		return p.unicode(i+1, high)
+		return p.scanUnicodeEscape(i+1, high)
 	}
 	if high != 0 {
 		return 0, 0, errJSON("Unicode low surrogate must follow a high surrogate.")
@@ -211,8 +211,8 @@ func (p *jsonScanner) escape(i int, high rune) (int, rune, error) {
 	return i + 1, 0, nil
 }
 
-// unicode reads the four digits of \u.
-func (p *jsonScanner) unicode(i int, high rune) (int, rune, error) {
+// scanUnicodeEscape reads the four digits of \u.
+func (p *jsonScanner) scanUnicodeEscape(i int, high rune) (int, rune, error) {
 	r := rune(0)
 	for range 4 {
 		if i >= len(p.s) {
@@ -250,28 +250,28 @@ func (p *jsonScanner) unicode(i int, high rune) (int, rune, error) {
 	return i, 0, nil
 }
 
-// text returns the source text of the current token.
-func (p *jsonScanner) text() string { return p.s[p.start:p.pos] }
+// tokenText returns the source text of the current token.
+func (p *jsonScanner) tokenText() string { return p.s[p.start:p.pos] }
 
 func errJSON(format string, args ...any) error {
 	return dberr.New(dberr.InvalidTextRepresentation, "invalid input syntax for type json").
 		WithDetail("%s", fmt.Sprintf(format, args...))
 }
 
-func (p *jsonScanner) badToken() error { return errJSON(`Token "%s" is invalid.`, p.text()) }
+func (p *jsonScanner) badToken() error { return errJSON(`Token "%s" is invalid.`, p.tokenText()) }
 
-// unexpected returns the error for finding the current token instead of want.
-func (p *jsonScanner) unexpected(want string) error {
+// errUnexpected returns the error for finding the current token instead of want.
+func (p *jsonScanner) errUnexpected(want string) error {
 	if p.tok == jsonEnd {
 		return errJSON("The input string ended unexpectedly.")
 	}
-	return errJSON(`Expected %s, but found "%s".`, want, p.text())
+	return errJSON(`Expected %s, but found "%s".`, want, p.tokenText())
 }
 
 // expect consumes the current token, or returns an error if it is not tok.
 func (p *jsonScanner) expect(tok jsonToken, want string) error {
 	if p.tok != tok {
-		return p.unexpected(want)
+		return p.errUnexpected(want)
 	}
 	return p.next()
 }
@@ -314,16 +314,16 @@ func parseJSON(s string, sink Sink, decode bool) error {
 	if err := p.next(); err != nil {
 		return err
 	}
-	if err := p.value(sink); err != nil {
+	if err := p.parseValue(sink); err != nil {
 		return err
 	}
 	if p.tok != jsonEnd {
-		return p.unexpected("end of input")
+		return p.errUnexpected("end of input")
 	}
 	return nil
 }
 
-func (p *jsonScanner) value(sink Sink) error {
+func (p *jsonScanner) parseValue(sink Sink) error {
 	if err := sink.Err(); err != nil {
 		return err
 	}
@@ -334,16 +334,16 @@ func (p *jsonScanner) value(sink Sink) error {
 		}
 		var err error
 		if p.tok == jsonOpenObject {
-			err = p.object(sink)
+			err = p.parseObject(sink)
 		} else {
-			err = p.array(sink)
+			err = p.parseArray(sink)
 		}
 		p.depth--
 		return err
 	case jsonString:
 		sink.Str(p.str)
 	case jsonNumber:
-		if err := sink.Numeral(p.text()); err != nil {
+		if err := sink.Numeral(p.tokenText()); err != nil {
 			return err
 		}
 	case jsonTrue, jsonFalse:
@@ -351,12 +351,12 @@ func (p *jsonScanner) value(sink Sink) error {
 	case jsonNull:
 		sink.Null()
 	default:
-		return p.unexpected("JSON value")
+		return p.errUnexpected("JSON value")
 	}
 	return p.next()
 }
 
-func (p *jsonScanner) object(sink Sink) error {
+func (p *jsonScanner) parseObject(sink Sink) error {
 	sink.BeginObject()
 	if err := p.next(); err != nil {
 		return err
@@ -365,7 +365,7 @@ func (p *jsonScanner) object(sink Sink) error {
 	case jsonString:
 		for {
 			if p.tok != jsonString {
-				return p.unexpected("string")
+				return p.errUnexpected("string")
 			}
 			sink.Key(p.str)
 			if err := p.next(); err != nil {
@@ -374,7 +374,7 @@ func (p *jsonScanner) object(sink Sink) error {
 			if err := p.expect(jsonColon, `":"`); err != nil {
 				return err
 			}
-			if err := p.value(sink); err != nil {
+			if err := p.parseValue(sink); err != nil {
 				return err
 			}
 			if p.tok != jsonComma {
@@ -386,20 +386,20 @@ func (p *jsonScanner) object(sink Sink) error {
 		}
 	case jsonCloseObject:
 	default:
-		return p.unexpected(`string or "}"`)
+		return p.errUnexpected(`string or "}"`)
 	}
 	sink.End()
 	return p.expect(jsonCloseObject, `"," or "}"`)
 }
 
-func (p *jsonScanner) array(sink Sink) error {
+func (p *jsonScanner) parseArray(sink Sink) error {
 	sink.BeginArray()
 	if err := p.next(); err != nil {
 		return err
 	}
 	if p.tok != jsonCloseArray {
 		for {
-			if err := p.value(sink); err != nil {
+			if err := p.parseValue(sink); err != nil {
 				return err
 			}
 			if p.tok != jsonComma {
