@@ -19,7 +19,7 @@ const (
 	jsonDelete
 )
 
-func (c jsonChange) adds() bool { return c >= jsonCreate && c <= jsonInsertAfter }
+func (c jsonChange) canAdd() bool { return c >= jsonCreate && c <= jsonInsertAfter }
 
 // pathEditor copies a document with one change.
 type pathEditor struct {
@@ -70,24 +70,24 @@ func editPath(v value.Value, path []string, repl value.Node, op jsonChange, noth
 		return v, nil
 	}
 	e := pathEditor{path: path, repl: repl, op: op}
-	if err := e.edit(value.JSONRoot(v), 0); err != nil {
+	if err := e.editNode(value.JSONRoot(v), 0); err != nil {
 		return value.Value{}, err
 	}
 	return e.out.Done()
 }
 
-func (e *pathEditor) edit(n value.Node, level int) error {
+func (e *pathEditor) editNode(n value.Node, level int) error {
 	switch n.Kind() {
 	case value.NodeObject:
-		return e.object(n, level)
+		return e.editObject(n, level)
 	case value.NodeArray:
-		return e.array(n, level)
+		return e.editArray(n, level)
 	}
 	e.out.Node(n)
 	return nil
 }
 
-func (e *pathEditor) object(n value.Node, level int) error {
+func (e *pathEditor) editObject(n value.Node, level int) error {
 	key, last := e.path[level], level == len(e.path)-1
 	e.out.BeginObject()
 	found := false
@@ -101,7 +101,7 @@ func (e *pathEditor) object(n value.Node, level int) error {
 		switch {
 		case !last:
 			e.out.Key(key)
-			if err := e.edit(n.Val(i), level+1); err != nil {
+			if err := e.editNode(n.Val(i), level+1); err != nil {
 				return err
 			}
 		case e.op == jsonInsertBefore || e.op == jsonInsertAfter:
@@ -112,7 +112,7 @@ func (e *pathEditor) object(n value.Node, level int) error {
 			e.out.Node(e.repl)
 		}
 	}
-	if !found && last && e.op.adds() {
+	if !found && last && e.op.canAdd() {
 		e.out.Key(key)
 		e.out.Node(e.repl)
 	}
@@ -120,7 +120,7 @@ func (e *pathEditor) object(n value.Node, level int) error {
 	return nil
 }
 
-func (e *pathEditor) array(n value.Node, level int) error {
+func (e *pathEditor) editArray(n value.Node, level int) error {
 	size, last := n.Len(), level == len(e.path)-1
 	at, ok := pathIndex(e.path[level])
 	if !ok {
@@ -136,7 +136,7 @@ func (e *pathEditor) array(n value.Node, level int) error {
 	}
 	e.out.BeginArray()
 	done := false
-	if (at == math.MinInt32 || size == 0) && last && e.op.adds() {
+	if (at == math.MinInt32 || size == 0) && last && e.op.canAdd() {
 		e.out.Node(e.repl)
 		done = true
 	}
@@ -147,7 +147,7 @@ func (e *pathEditor) array(n value.Node, level int) error {
 			e.out.Node(x)
 			continue
 		case !last:
-			if err := e.edit(x, level+1); err != nil {
+			if err := e.editNode(x, level+1); err != nil {
 				return err
 			}
 		default:
@@ -163,7 +163,7 @@ func (e *pathEditor) array(n value.Node, level int) error {
 		}
 		done = true
 	}
-	if !done && last && e.op.adds() {
+	if !done && last && e.op.canAdd() {
 		e.out.Node(e.repl)
 	}
 	e.out.End()
@@ -178,14 +178,14 @@ const maxJSONGap = 1 << 20
 // creates missing containers.
 func Assign(v value.Value, path []string, repl value.Value) (value.Value, error) {
 	e := pathEditor{path: path, repl: value.JSONRoot(repl)}
-	if err := e.assign(value.JSONRoot(v), 0); err != nil {
+	if err := e.assignPath(value.JSONRoot(v), 0); err != nil {
 		return value.Value{}, err
 	}
 	return e.out.Done()
 }
 
-// assign copies n to the output, setting the value at the remainder of the path.
-func (e *pathEditor) assign(n value.Node, level int) error {
+// assignPath copies n to the output, setting the value at the remainder of the path.
+func (e *pathEditor) assignPath(n value.Node, level int) error {
 	if level == len(e.path) {
 		e.out.Node(e.repl)
 		return nil
@@ -246,15 +246,15 @@ func (e *pathEditor) assign(n value.Node, level int) error {
 // first element.
 func (e *pathEditor) assignChild(n value.Node, level int) error {
 	if n.Exists() || level == len(e.path) {
-		return e.assign(n, level)
+		return e.assignPath(n, level)
 	}
 	at, isIndex := pathIndex(e.path[level])
 	if !isIndex {
-		return e.assign(value.EmptyJSONObject(), level)
+		return e.assignPath(value.EmptyJSONObject(), level)
 	}
 	if at < 0 {
 		e.path = slices.Clone(e.path)
 		e.path[level] = "0"
 	}
-	return e.assign(value.EmptyJSONArray(), level)
+	return e.assignPath(value.EmptyJSONArray(), level)
 }
