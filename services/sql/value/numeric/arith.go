@@ -19,8 +19,8 @@ const (
 	maxResultScale  = 2000 // maximum result scale of exp and ln
 )
 
-// align rescales two small-form numerics to the larger of their scales.
-func align(a, b value.Value) (x, y int64, scale int, ok bool) {
+// alignSmall rescales two small-form numerics to the larger of their scales.
+func alignSmall(a, b value.Value) (x, y int64, scale int, ok bool) {
 	m, sa, smallA := value.NumericSmall(&a)
 	n, sb, smallB := value.NumericSmall(&b)
 	if !smallA || !smallB {
@@ -60,7 +60,7 @@ func infSign(v value.Value) int {
 
 // Add returns a + b.
 func Add(a, b value.Value) (value.Value, error) {
-	if x, y, scale, ok := align(a, b); ok {
+	if x, y, scale, ok := alignSmall(a, b); ok {
 		if sum := x + y; (x^sum)&(y^sum) >= 0 {
 			return value.NewNumeric(sum, scale), nil
 		}
@@ -213,7 +213,7 @@ func DivTrunc(a, b value.Value) (value.Value, error) {
 	if value.NumericSign(b) == 0 {
 		return value.Value{}, decimal.ErrDivisionByZero()
 	}
-	if x, y, _, ok := align(a, b); ok && (x != math.MinInt64 || y != -1) {
+	if x, y, _, ok := alignSmall(a, b); ok && (x != math.MinInt64 || y != -1) {
 		return value.NewNumeric(x/y, 0), nil
 	}
 	x, y, _ := alignBig(a, b)
@@ -232,7 +232,7 @@ func Mod(a, b value.Value) (value.Value, error) {
 	case value.NumericIsInf(b, 0):
 		return a, nil
 	}
-	if x, y, scale, ok := align(a, b); ok && y != -1 {
+	if x, y, scale, ok := alignSmall(a, b); ok && y != -1 {
 		return value.NewNumeric(x%y, scale), nil
 	}
 	x, y, scale := alignBig(a, b)
