@@ -50,7 +50,7 @@ func decodeClock(s string, mmss bool) (hour int64, minute, sec, usec int, f date
 	}
 	if frac != "" {
 		var ok bool
-		if usec, ok = fraction(frac); !ok {
+		if usec, ok = parseFraction(frac); !ok {
 			return 0, 0, 0, 0, dateBadFormat
 		}
 	}
@@ -67,8 +67,8 @@ func rangeOrFormat(err error) dateFault {
 	return dateBadFormat
 }
 
-// fraction reads ".123" as microseconds, rounded.
-func fraction(s string) (usec int, ok bool) {
+// parseFraction reads ".123" as microseconds, rounded.
+func parseFraction(s string) (usec int, ok bool) {
 	if s == "." {
 		return 0, true
 	}

@@ -13,7 +13,7 @@ import (
 func (p *dateParser) dateField(i int, s string, timeOnly bool) (int, dateFault) {
 	switch {
 	case timeOnly && i == 0 && p.dateComesFirst():
-		return p.date(s)
+		return p.parseDate(s)
 	case p.pending == UnitJulian:
 		n := 0
 		for n < len(s) && ascii.IsDigit(s[n]) {
@@ -27,7 +27,7 @@ func (p *dateParser) dateField(i int, s string, timeOnly bool) (int, dateFault) 
 		p.west, f = decodeOffset(s[n:])
 		return hasDate | hasTime | hasZone, f
 	case p.pending == 0 && p.has&(hasMonth|hasDay) != hasMonth|hasDay && !timeOnly:
-		return p.date(s)
+		return p.parseDate(s)
 	case !ascii.IsDigit(s[0]) && p.pending == 0:
 		return p.zoneName(s)
 	}
@@ -67,8 +67,8 @@ func (p *dateParser) zoneName(s string) (int, dateFault) {
 	return hasZone, dateOK
 }
 
-// date parses a date whose parts may be joined by any separator.
-func (p *dateParser) date(s string) (int, dateFault) {
+// parseDate parses a date whose parts may be joined by any separator.
+func (p *dateParser) parseDate(s string) (int, dateFault) {
 	var parts []string
 	for i := 0; i < len(s); {
 		for i < len(s) && !ascii.IsDigit(s[i]) && !ascii.IsAlpha(s[i]) {
@@ -138,16 +138,16 @@ func (p *dateParser) setJulian(s string) bool {
 	return true
 }
 
-// number reads a field of digits.
-func (p *dateParser) number(i int, s string, timeOnly bool) (int, dateFault) {
+// parseNumber reads a field of digits.
+func (p *dateParser) parseNumber(i int, s string, timeOnly bool) (int, dateFault) {
 	if p.pending != 0 {
-		return p.labelled(s)
+		return p.parseLabelled(s)
 	}
 	dot := strings.IndexByte(s, '.')
 	if timeOnly {
 		switch n := len(p.tokens); {
 		case dot >= 0 && i == 0 && n >= 2 && p.tokens[n-1].kind == fieldDate:
-			return p.date(s)
+			return p.parseDate(s)
 		case dot > 2, dot < 0 && len(s) > 4:
 			return p.concatenatedDigits(s, p.has|hasDate)
 		case dot >= 0:
@@ -157,15 +157,15 @@ func (p *dateParser) number(i int, s string, timeOnly bool) (int, dateFault) {
 	}
 	switch {
 	case dot >= 0 && p.has&hasDate == 0:
-		return p.date(s)
+		return p.parseDate(s)
 	case dot > 2, len(s) >= 6 && (p.has&hasDate == 0 || p.has&hasTime == 0):
 		return p.concatenatedDigits(s, p.has)
 	}
 	return p.dateNumber(s, p.has)
 }
 
-// labelled parses a number that follows a unit word or a T.
-func (p *dateParser) labelled(s string) (int, dateFault) {
+// parseLabelled parses a number that follows a unit word or a T.
+func (p *dateParser) parseLabelled(s string) (int, dateFault) {
 	unit := p.pending
 	p.pending = 0
 	whole, frac, dotted := strings.Cut(s, ".")
@@ -200,7 +200,7 @@ func (p *dateParser) labelled(s string) (int, dateFault) {
 	case UnitSecond:
 		p.c.Second = v
 		if dotted {
-			usec, ok := fraction("." + frac)
+			usec, ok := parseFraction("." + frac)
 			if !ok {
 				return 0, dateBadFormat
 			}
@@ -238,7 +238,7 @@ func (p *dateParser) concatenatedDigits(s string, has int) (int, dateFault) {
 	}
 	num := func(s string) int { n, _ := strconv.Atoi(s); return n }
 	if dotted {
-		usec, ok := fraction("." + frac)
+		usec, ok := parseFraction("." + frac)
 		if !ok {
 			return 0, dateBadFormat
 		}
@@ -274,7 +274,7 @@ func (p *dateParser) dateNumber(s string, has int) (int, dateFault) {
 		if len(whole) > 2 {
 			return p.concatenatedDigits(s, has|hasDate)
 		}
-		usec, ok := fraction("." + frac)
+		usec, ok := parseFraction("." + frac)
 		if !ok {
 			return 0, dateBadFormat
 		}
@@ -328,8 +328,8 @@ func (p *dateParser) dateNumber(s string, has int) (int, dateFault) {
 	return got, dateOK
 }
 
-// word reads a month, a zone, or a special word.
-func (p *dateParser) word(i int, s string, timeOnly bool) (int, dateFault) {
+// parseWord reads a month, a zone, or a special word.
+func (p *dateParser) parseWord(i int, s string, timeOnly bool) (int, dateFault) {
 	w, known := dateWords[cutToken(s)]
 	if off, ok := calendar.Abbreviations[s]; ok && (!known || w.kind != wordMonth && w.kind != wordDay) {
 		p.west = -off
@@ -346,7 +346,7 @@ func (p *dateParser) word(i int, s string, timeOnly bool) (int, dateFault) {
 	}
 	switch w.kind {
 	case wordReserved:
-		got, f := p.reserved(w.val)
+		got, f := p.applyReservedWord(w.val)
 		if timeOnly {
 			if w.val != resNow && w.val != resZulu {
 				return 0, dateBadFormat
@@ -389,7 +389,7 @@ func (p *dateParser) word(i int, s string, timeOnly bool) (int, dateFault) {
 	return 0, dateOK
 }
 
-func (p *dateParser) reserved(word int) (int, dateFault) {
+func (p *dateParser) applyReservedWord(word int) (int, dateFault) {
 	const everything = hasDate | hasTime | hasZone
 	switch word {
 	case resZulu:

@@ -22,17 +22,17 @@ func ParseInterval(s string, fields int, style IntervalStyle) (int32, int32, int
 	var p intervalParser
 	fault := dateBadFormat
 	if tokens, ok := splitDate(s); ok && len(tokens) > 0 {
-		fault = p.decode(tokens, fields, style == IntervalSQLStandard)
+		fault = p.parseFields(tokens, fields, style == IntervalSQLStandard)
 	}
 	if fault == dateBadFormat {
 		p = intervalParser{}
-		fault = p.iso8601(s)
+		fault = p.parseISO8601(s)
 	}
 	if fault == dateOK && p.Overflow || fault == dateOverflow {
 		fault = dateIntervalRange
 	}
 	if fault != dateOK {
-		return 0, 0, 0, (&dateParser{}).error(fault, "interval", s)
+		return 0, 0, 0, (&dateParser{}).faultToError(fault, "interval", s)
 	}
 	months := p.Years*calendar.MonthsPerYear + p.Months
 	if int64(int32(months)) != months {
@@ -62,8 +62,8 @@ func (p *intervalParser) fractDays(frac float64, unit int64) {
 	p.fractUsec(frac-float64(n), calendar.UsecPerDay)
 }
 
-// unit adds a quantity in unit u. It returns false if u is not a unit of duration.
-func (p *intervalParser) unit(u int, n int64, frac float64) bool {
+// addUnit adds a quantity in unit u. It returns false if u is not a unit of duration.
+func (p *intervalParser) addUnit(u int, n int64, frac float64) bool {
 	switch u {
 	case UnitMicrosecond:
 		p.Add(&p.Usec, n, true)
@@ -112,8 +112,8 @@ func implicitUnit(fields int) int {
 	return UnitSecond
 }
 
-// decode parses the fields from right to left, so that it sees each unit before its number.
-func (p *intervalParser) decode(tokens []dateToken, fields int, standard bool) dateFault {
+// parseFields parses the fields from right to left, so that it sees each unit before its number.
+func (p *intervalParser) parseFields(tokens []dateToken, fields int, standard bool) dateFault {
 	negative := standard && tokens[0].s[0] == '-'
 	for _, t := range tokens[1:] {
 		if t.s[0] == '-' || t.s[0] == '+' {
@@ -161,7 +161,7 @@ func (p *intervalParser) decode(tokens []dateToken, fields int, standard bool) d
 				}
 			}
 			var f dateFault
-			if mask, unit, f = p.quantity(t.s, unit, fields, negative); f != dateOK {
+			if mask, unit, f = p.parseQuantity(t.s, unit, fields, negative); f != dateOK {
 				return f
 			}
 		}
@@ -181,9 +181,9 @@ func (p *intervalParser) decode(tokens []dateToken, fields int, standard bool) d
 	return dateOK
 }
 
-// quantity parses a number, or a years-months pair, in the given unit. It returns the mask of the
+// parseQuantity parses a number, or a years-months pair, in the given unit. It returns the mask of the
 // fields that it set, and the unit for the number to its left.
-func (p *intervalParser) quantity(s string, unit, fields int, negative bool) (mask, next int, f dateFault) {
+func (p *intervalParser) parseQuantity(s string, unit, fields int, negative bool) (mask, next int, f dateFault) {
 	if unit == UnitNone {
 		unit = implicitUnit(fields)
 	}
@@ -243,7 +243,7 @@ func (p *intervalParser) quantity(s string, unit, fields int, negative bool) (ma
 			frac = -frac
 		}
 	}
-	if !p.unit(unit, n, frac) {
+	if !p.addUnit(unit, n, frac) {
 		return 0, 0, dateBadFormat
 	}
 	mask = 1 << unit
@@ -270,8 +270,8 @@ func clockSpan(s string, fields int) (int64, dateFault) {
 	return h*calendar.UsecPerHour + rest, dateOK
 }
 
-// iso8601 reads P1Y2M3DT4H5M6S, P1W and the alternative P0001-02-03T04:05:06.
-func (p *intervalParser) iso8601(s string) dateFault {
+// parseISO8601 reads P1Y2M3DT4H5M6S, P1W and the alternative P0001-02-03T04:05:06.
+func (p *intervalParser) parseISO8601(s string) dateFault {
 	if len(s) < 2 || s[0] != 'P' {
 		return dateBadFormat
 	}
@@ -298,7 +298,7 @@ func (p *intervalParser) iso8601(s string) dateFault {
 		}
 		if u, ok := units[designator]; ok {
 			p.has |= 1 << u
-			p.unit(u, n, frac)
+			p.addUnit(u, n, frac)
 			s = rest[1:]
 			continue
 		}
@@ -360,31 +360,31 @@ func (p *intervalParser) isoAlternative(field, rest string, datePart bool, n int
 	if datePart {
 		switch {
 		case plain && size == 8: // basic format
-			p.unit(UnitYear, n/10000, 0)
-			p.unit(UnitMonth, n/100%100, 0)
-			p.unit(UnitDay, n%100, frac)
+			p.addUnit(UnitYear, n/10000, 0)
+			p.addUnit(UnitMonth, n/100%100, 0)
+			p.addUnit(UnitDay, n%100, frac)
 			return rest, dateOK
 		case plain:
 			p.has |= 1 << UnitYear
-			p.unit(UnitYear, n, frac)
+			p.addUnit(UnitYear, n, frac)
 			return rest, dateOK
 		case rest[0] == '-':
-			p.unit(UnitYear, n, frac)
+			p.addUnit(UnitYear, n, frac)
 			return p.isoParts(rest, '-', []int{UnitMonth, UnitDay})
 		}
 		return "", dateBadFormat
 	}
 	switch {
 	case rest == "" && size == 6:
-		p.unit(UnitHour, n/10000, 0)
-		p.unit(UnitMinute, n/100%100, 0)
-		p.unit(UnitSecond, n%100, frac)
+		p.addUnit(UnitHour, n/10000, 0)
+		p.addUnit(UnitMinute, n/100%100, 0)
+		p.addUnit(UnitSecond, n%100, frac)
 		return rest, dateOK
 	case rest == "":
-		p.unit(UnitHour, n, frac)
+		p.addUnit(UnitHour, n, frac)
 		return rest, dateOK
 	case rest[0] == ':':
-		p.unit(UnitHour, n, frac)
+		p.addUnit(UnitHour, n, frac)
 		return p.isoParts(rest, ':', []int{UnitMinute, UnitSecond})
 	}
 	return "", dateBadFormat
@@ -403,7 +403,7 @@ func (p *intervalParser) isoParts(s string, sep byte, units []int) (string, date
 		if f != dateOK {
 			return "", f
 		}
-		p.unit(u, n, frac)
+		p.addUnit(u, n, frac)
 		s = rest
 	}
 	if s != "" && s[0] != 'T' {

@@ -77,10 +77,10 @@ func ParseMoment(s, name string, timeOnly bool, env Reading) (Moment, error) {
 	var ok bool
 	fault := dateBadFormat
 	if p.tokens, ok = splitDate(s); ok && len(p.tokens) > 0 {
-		fault = p.decode(timeOnly)
+		fault = p.parseFields(timeOnly)
 	}
 	if fault != dateOK {
-		return Moment{}, p.error(fault, name, s)
+		return Moment{}, p.faultToError(fault, name, s)
 	}
 	switch p.special {
 	case resEarly:
@@ -94,7 +94,7 @@ func ParseMoment(s, name string, timeOnly bool, env Reading) (Moment, error) {
 	return Moment{Civil: p.c}, nil
 }
 
-func (p *dateParser) error(f dateFault, name, s string) error {
+func (p *dateParser) faultToError(f dateFault, name, s string) error {
 	switch f {
 	case dateOverflow:
 		return dberr.New(dberr.DatetimeFieldOverflow, "date/time field value out of range: \"%s\"", s)
@@ -111,9 +111,9 @@ func (p *dateParser) error(f dateFault, name, s string) error {
 	return dberr.New(dberr.InvalidDatetimeFormat, "invalid input syntax for type %s: \"%s\"", name, s)
 }
 
-// decode parses the fields. Even time-only input may include a date, which then determines the
+// parseFields parses the fields. Even time-only input may include a date, which then determines the
 // zone's offset.
-func (p *dateParser) decode(timeOnly bool) dateFault {
+func (p *dateParser) parseFields(timeOnly bool) dateFault {
 	for i, t := range p.tokens {
 		var got int
 		var f dateFault
@@ -127,14 +127,14 @@ func (p *dateParser) decode(timeOnly bool) dateFault {
 				}
 				p.pending = 0
 			}
-			got, f = p.clock(t.s)
+			got, f = p.parseClock(t.s)
 		case fieldZone:
 			got = hasZone
 			p.west, f = decodeOffset(t.s)
 		case fieldNumber:
-			got, f = p.number(i, t.s, timeOnly)
+			got, f = p.parseNumber(i, t.s, timeOnly)
 		default:
-			got, f = p.word(i, t.s, timeOnly)
+			got, f = p.parseWord(i, t.s, timeOnly)
 		}
 		if f != dateOK {
 			return f
@@ -153,8 +153,8 @@ func (p *dateParser) decode(timeOnly bool) dateFault {
 	return p.finishDate()
 }
 
-// clock reads hh:mm[:ss[.ffffff]].
-func (p *dateParser) clock(s string) (int, dateFault) {
+// parseClock reads hh:mm[:ss[.ffffff]].
+func (p *dateParser) parseClock(s string) (int, dateFault) {
 	h, m, sec, usec, f := decodeClock(s, false)
 	if f != dateOK {
 		return 0, f
