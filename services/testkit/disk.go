@@ -128,7 +128,7 @@ func FailAt(kind Kind, part string, n int, forever bool, err error) func(Op) err
 func (d *Disk) beginOp(op Op) (done bool, err error) {
 	sync := op.Kind == Sync || op.Kind == SyncDir
 	if sync {
-		op.Site = site()
+		op.Site = callSite()
 	}
 	d.mu.Lock()
 	hook, fault, skip := d.hook, d.fault, d.skip
@@ -148,8 +148,8 @@ func (d *Disk) beginOp(op Op) (done bool, err error) {
 	return sync && skip != nil && skip(op), nil
 }
 
-// site names the two nearest callers outside of this package and the filesystem.
-func site() string {
+// callSite names the two nearest callers outside of this package and the filesystem.
+func callSite() string {
 	var pcs [16]uintptr
 	frames := runtime.CallersFrames(pcs[:runtime.Callers(3, pcs[:])])
 	var names []string
@@ -174,7 +174,7 @@ type diskFS struct {
 	d *Disk
 }
 
-func (f *diskFS) wrap(name string, dir bool, file vfs.File, err error) (vfs.File, error) {
+func (f *diskFS) wrapFile(name string, dir bool, file vfs.File, err error) (vfs.File, error) {
 	if err != nil {
 		return nil, err
 	}
@@ -191,13 +191,13 @@ func (f *diskFS) Create(name string, c vfs.DiskWriteCategory) (vfs.File, error) 
 		return nil, err
 	}
 	file, err := f.FS.Create(name, c)
-	return f.wrap(name, false, file, err)
+	return f.wrapFile(name, false, file, err)
 }
 
 // Open implements vfs.FS.
 func (f *diskFS) Open(name string, o ...vfs.OpenOption) (vfs.File, error) {
 	file, err := f.FS.Open(name, o...)
-	return f.wrap(name, false, file, err)
+	return f.wrapFile(name, false, file, err)
 }
 
 // OpenReadWrite implements vfs.FS.
@@ -208,13 +208,13 @@ func (f *diskFS) OpenReadWrite(name string, c vfs.DiskWriteCategory, o ...vfs.Op
 		}
 	}
 	file, err := f.FS.OpenReadWrite(name, c, o...)
-	return f.wrap(name, false, file, err)
+	return f.wrapFile(name, false, file, err)
 }
 
 // OpenDir implements vfs.FS.
 func (f *diskFS) OpenDir(name string) (vfs.File, error) {
 	file, err := f.FS.OpenDir(name)
-	return f.wrap(name, true, file, err)
+	return f.wrapFile(name, true, file, err)
 }
 
 // ReuseForWrite implements vfs.FS.
@@ -223,7 +223,7 @@ func (f *diskFS) ReuseForWrite(from, to string, c vfs.DiskWriteCategory) (vfs.Fi
 		return nil, err
 	}
 	file, err := f.FS.ReuseForWrite(from, to, c)
-	return f.wrap(to, false, file, err)
+	return f.wrapFile(to, false, file, err)
 }
 
 // Link implements vfs.FS.
