@@ -225,14 +225,14 @@ func (c *conn) Call(ctx context.Context, m wire.Method, body []byte, part func([
 	refuse := c.net.refuse
 	c.net.mu.Unlock()
 	if !c.net.transmit(ctx, Leg{c.from, c.to, m, false, len(body)}) {
-		return nil, lost(ctx, refuse)
+		return nil, failLostCall(ctx, refuse)
 	}
 	c.net.mu.Lock()
 	h, life := c.net.handlers[c.to], c.net.life[c.from]+c.net.life[c.to]
 	c.net.calls[m]++
 	c.net.mu.Unlock()
 	if h == nil {
-		return nil, lost(ctx, refuse)
+		return nil, failLostCall(ctx, refuse)
 	}
 	serve, cancel := context.WithCancel(context.WithoutCancel(ctx))
 	defer context.AfterFunc(ctx, cancel)()
@@ -241,7 +241,7 @@ func (c *conn) Call(ctx context.Context, m wire.Method, body []byte, part func([
 	go func() {
 		b, err := h(serve, c.from, m, bytes.Clone(body), func(p []byte) error {
 			if !c.net.transmit(serve, Leg{c.to, c.from, m, true, len(p)}) {
-				return lost(serve, refuse)
+				return failLostCall(serve, refuse)
 			}
 			select {
 			case parts <- bytes.Clone(p):
@@ -272,7 +272,7 @@ func (c *conn) Call(ctx context.Context, m wire.Method, body []byte, part func([
 			}
 			return a.body, nil
 		case <-ctx.Done():
-			return nil, lost(ctx, false)
+			return nil, failLostCall(ctx, false)
 		}
 	}
 }
@@ -286,7 +286,7 @@ func (n *Net) notRestarted(from, to string, life int) bool {
 
 var errLost = dberr.New(dberr.ConnectionFailure, "the simulated network dropped the message")
 
-func lost(ctx context.Context, refuse bool) error {
+func failLostCall(ctx context.Context, refuse bool) error {
 	if refuse {
 		return errLost
 	}
