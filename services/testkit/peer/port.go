@@ -34,7 +34,7 @@ func Port(t testing.TB) int {
 		}
 		port := ports.free[0]
 		ports.free = ports.free[1:]
-		if !unused(port) {
+		if !isPortFree(port) {
 			continue // an unrelated program is using the port
 		}
 		t.Cleanup(func() {
@@ -65,7 +65,7 @@ func takeBlock() bool {
 	return false
 }
 
-func unused(port int) bool {
+func isPortFree(port int) bool {
 	addr := fmt.Sprintf("127.0.0.1:%d", port)
 	l, err := net.Listen("tcp", addr)
 	if err != nil {

@@ -83,16 +83,16 @@ func StartPostgres(t testing.TB, settings ...string) *Postgres {
 		args = append(args, "-c", s)
 	}
 	server := command("postgres", args...)
-	start(t, server, "ready to accept connections", syscall.SIGQUIT)
+	startServer(t, server, "ready to accept connections", syscall.SIGQUIT)
 	if out, err := command("createdb", "-h", "127.0.0.1", "-p", port, "-U", "nodedb", "nodedb").CombinedOutput(); err != nil {
 		t.Fatalf("createdb: %v\n%s", err, out)
 	}
 	return &Postgres{Addr: "127.0.0.1:" + port, User: "nodedb", Database: "nodedb"}
 }
 
-// start starts a server and waits until it logs a line containing words, which means that it
+// startServer starts a server and waits until it logs a line containing words, which means that it
 // accepts connections. The server receives the signal end when the test ends.
-func start(t testing.TB, server *exec.Cmd, words string, end os.Signal) {
+func startServer(t testing.TB, server *exec.Cmd, words string, end os.Signal) {
 	t.Helper()
 	log, err := server.StderrPipe()
 	if err != nil {

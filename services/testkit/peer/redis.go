@@ -16,6 +16,6 @@ func Redis(t testing.TB, args ...string) string {
 	server := exec.Command(program, append([]string{"--bind", "127.0.0.1", "--port", port, "--save", ""}, args...)...)
 	// The order of SORT ALPHA depends on the locale.
 	server.Dir, server.Env = t.TempDir(), append(os.Environ(), "LC_ALL=C")
-	start(t, server, "Ready to accept connections", os.Kill)
+	startServer(t, server, "Ready to accept connections", os.Kill)
 	return "127.0.0.1:" + port
 }
