@@ -95,7 +95,7 @@ func (s *Conn) Send(t testing.TB, input, until string, want int) string {
 		if line = strings.TrimSpace(line); line == "" {
 			continue
 		}
-		w := words(t, line)
+		w := splitWords(t, line)
 		switch w[0] {
 		case "Query", "Sync", "Function":
 			ready++
@@ -111,7 +111,7 @@ func (s *Conn) Send(t testing.TB, input, until string, want int) string {
 			}
 			continue
 		}
-		s.F.Send(message(t, w))
+		s.F.Send(parseMessage(t, w))
 	}
 	s.Flush(t)
 	if want >= 0 {
@@ -146,8 +146,8 @@ func (s *Conn) Read(t testing.TB, ready int, until string) string {
 	return b.String()
 }
 
-// words splits a line at spaces. A word may be a Go-quoted string.
-func words(t testing.TB, line string) []string {
+// splitWords splits a line at spaces. A word may be a Go-quoted string.
+func splitWords(t testing.TB, line string) []string {
 	var all []string
 	for line = strings.TrimSpace(line); line != ""; line = strings.TrimSpace(line) {
 		if line[0] == '"' {
@@ -165,7 +165,7 @@ func words(t testing.TB, line string) []string {
 	return all
 }
 
-func message(t testing.TB, w []string) pgproto3.FrontendMessage {
+func parseMessage(t testing.TB, w []string) pgproto3.FrontendMessage {
 	arg := func(i int) string {
 		if i < len(w) {
 			return w[i]
@@ -186,9 +186,9 @@ func message(t testing.TB, w []string) pgproto3.FrontendMessage {
 		m := &pgproto3.Bind{DestinationPortal: arg(1), PreparedStatement: arg(2)}
 		for _, v := range w[min(3, len(w)):] {
 			if list, ok := strings.CutPrefix(v, "in="); ok {
-				m.ParameterFormatCodes = codes(list)
+				m.ParameterFormatCodes = parseFormatCodes(list)
 			} else if list, ok := strings.CutPrefix(v, "out="); ok {
-				m.ResultFormatCodes = codes(list)
+				m.ResultFormatCodes = parseFormatCodes(list)
 			} else if v == "NULL" {
 				m.Parameters = append(m.Parameters, nil)
 			} else {
@@ -222,7 +222,7 @@ func message(t testing.TB, w []string) pgproto3.FrontendMessage {
 	return nil
 }
 
-func codes(list string) []int16 {
+func parseFormatCodes(list string) []int16 {
 	var all []int16
 	for _, s := range strings.Split(list, ",") {
 		n, _ := strconv.Atoi(s)
