@@ -29,7 +29,7 @@ func repliesMatch(c command, want, got reply) bool {
 	case c.mark == '~':
 		return sameGroups(want.items, got.items, 1)
 	case c.mark == '%':
-		return sameStructure(want, got, func(w, g reply) bool { return near(w.text, g.text, 1e-6) })
+		return sameStructure(want, got, func(w, g reply) bool { return withinTolerance(w.text, g.text, 1e-6) })
 	}
 	switch c.name() {
 	case "smembers", "sinter", "sunion", "sdiff", "keys", "hkeys", "hvals":
@@ -41,19 +41,19 @@ func repliesMatch(c command, want, got reply) bool {
 		w, g := want.text, got.text
 		return len(w) >= 16 && len(g) >= 16 && w[:4] == "HYLL" && w[:8] == g[:8] && w[16:] == g[16:]
 	case "ttl":
-		return want.text[0] != '-' && near(want.text, got.text, timeTolerance/1000)
+		return want.text[0] != '-' && withinTolerance(want.text, got.text, timeTolerance/1000)
 	case "pttl":
-		return want.text[0] != '-' && near(want.text, got.text, timeTolerance)
+		return want.text[0] != '-' && withinTolerance(want.text, got.text, timeTolerance)
 	case "expiretime":
-		return near(want.text, "0", farFuture/1000) && near(want.text, got.text, timeTolerance/1000) && want.text[0] != '-'
+		return withinTolerance(want.text, "0", farFuture/1000) && withinTolerance(want.text, got.text, timeTolerance/1000) && want.text[0] != '-'
 	case "pexpiretime":
-		return near(want.text, "0", farFuture) && near(want.text, got.text, timeTolerance) && want.text[0] != '-'
+		return withinTolerance(want.text, "0", farFuture) && withinTolerance(want.text, got.text, timeTolerance) && want.text[0] != '-'
 	case "time":
-		return near(want.items[0].text, got.items[0].text, timeTolerance/1000)
+		return withinTolerance(want.items[0].text, got.items[0].text, timeTolerance/1000)
 	case "xadd":
 		w, _, _ := strings.Cut(want.text, "-")
 		g, _, _ := strings.Cut(got.text, "-")
-		return slices.Contains(c.args, "*") && near(w, "0", farFuture) && near(w, g, timeTolerance)
+		return slices.Contains(c.args, "*") && withinTolerance(w, "0", farFuture) && withinTolerance(w, g, timeTolerance)
 	case "xpending":
 		return len(c.args) > 3 && slices.EqualFunc(want.items, got.items, func(w, g reply) bool { return samePending(w, g, 2) })
 	case "xinfo":
@@ -62,7 +62,7 @@ func repliesMatch(c command, want, got reply) bool {
 	return false
 }
 
-func near(a, b string, by float64) bool {
+func withinTolerance(a, b string, by float64) bool {
 	x, errX := strconv.ParseFloat(a, 64)
 	y, errY := strconv.ParseFloat(b, 64)
 	return errX == nil && errY == nil && math.Abs(x-y) <= by
@@ -82,8 +82,8 @@ func sameStructure(want, got reply, same func(w, g reply) bool) bool {
 	return slices.EqualFunc(want.items, got.items, func(w, g reply) bool { return sameStructure(w, g, same) })
 }
 
-// groups concatenates each run of n replies and returns the results in sorted order.
-func groups(items []reply, n int) (all []string) {
+// sortedGroups concatenates each run of n replies and returns the results in sorted order.
+func sortedGroups(items []reply, n int) (all []string) {
 	for group := range slices.Chunk(items, n) {
 		joined := ""
 		for _, r := range group {
@@ -95,7 +95,9 @@ func groups(items []reply, n int) (all []string) {
 	return all
 }
 
-func sameGroups(want, got []reply, n int) bool { return slices.Equal(groups(want, n), groups(got, n)) }
+func sameGroups(want, got []reply, n int) bool {
+	return slices.Equal(sortedGroups(want, n), sortedGroups(got, n))
+}
 
 // samePending compares two pending stream entries. The item at index at is a time, which may differ
 // by timeTolerance.
@@ -104,7 +106,7 @@ func samePending(want, got reply, at int) bool {
 		return false
 	}
 	for i, w := range want.items {
-		if g := got.items[i]; w.raw != g.raw && (i != at || !near(w.text, g.text, timeTolerance)) {
+		if g := got.items[i]; w.raw != g.raw && (i != at || !withinTolerance(w.text, g.text, timeTolerance)) {
 			return false
 		}
 	}
@@ -121,7 +123,7 @@ func sameInfo(field string, want, got reply) bool {
 	case strings.HasPrefix(field, "radix-tree-"):
 		return true
 	case field == "idle" || field == "seen-time":
-		return near(want.text, got.text, timeTolerance)
+		return withinTolerance(want.text, got.text, timeTolerance)
 	case field == "pending" && want.kind == '*':
 		return slices.EqualFunc(want.items, got.items, func(w, g reply) bool { return samePending(w, g, len(w.items)-2) })
 	}
@@ -151,18 +153,18 @@ var inquiries = map[string]inquiry{
 	"zscan":       (*pair).checkScan,
 }
 
-// leaves returns the strings and numbers of a reply.
-func leaves(r reply) (all []reply) {
+// flattenReply returns the strings and numbers of a reply.
+func flattenReply(r reply) (all []reply) {
 	if !strings.Contains("*%~", string(r.kind)) {
 		return []reply{r}
 	}
 	for _, item := range r.items {
-		all = append(all, leaves(item)...)
+		all = append(all, flattenReply(item)...)
 	}
 	return all
 }
 
-func texts(replies []reply) (all []string) {
+func replyTexts(replies []reply) (all []string) {
 	for _, r := range replies {
 		all = append(all, r.text)
 	}
@@ -179,14 +181,14 @@ func (p *pair) checkPop(c command, want, got reply) bool {
 	if !sameShape(want, got) {
 		return false
 	}
-	theirs, ours := leaves(want), leaves(got)
+	theirs, ours := flattenReply(want), flattenReply(got)
 	if sameGroups(theirs, ours, 1) {
 		return true
 	}
-	defer p.events()
+	defer p.collectEvents()
 	n := strconv.Itoa(len(ours))
-	return p.sendCommand(p.target, append([]string{"SADD", c.args[1]}, texts(ours)...)...).text == n &&
-		p.sendCommand(p.target, append([]string{"SREM", c.args[1]}, texts(theirs)...)...).text == n
+	return p.sendCommand(p.target, append([]string{"SADD", c.args[1]}, replyTexts(ours)...)...).text == n &&
+		p.sendCommand(p.target, append([]string{"SREM", c.args[1]}, replyTexts(theirs)...)...).text == n
 }
 
 // checkRandomChoice reports whether the target's random selection is one that Redis could have returned.
@@ -204,7 +206,7 @@ func (p *pair) checkRandomChoice(c command, want, got reply) bool {
 	case c.name() == "zrandmember":
 		all = []string{"ZRANGE", c.args[1], "0", "-1"}
 	}
-	there, ours := groups(leaves(p.sendCommand(p.redis, all...)), width), groups(leaves(got), width)
+	there, ours := sortedGroups(flattenReply(p.sendCommand(p.redis, all...)), width), sortedGroups(flattenReply(got), width)
 	for i, choice := range ours {
 		if _, ok := slices.BinarySearch(there, choice); !ok || i > 0 && choice == ours[i-1] && !strings.HasPrefix(c.args[2], "-") {
 			return false
@@ -228,7 +230,7 @@ func (p *pair) checkScan(c command, want, got reply) bool {
 			if len(r.items) != 2 || r.items[0].kind != '$' || r.items[1].kind != '*' {
 				break
 			}
-			found = append(found, groups(r.items[1].items, width)...)
+			found = append(found, sortedGroups(r.items[1].items, width)...)
 			if args[cursor] = r.items[0].text; args[cursor] == "0" {
 				slices.Sort(found)
 				return slices.Compact(found), true

@@ -104,7 +104,7 @@ func (c *Conn) Events(writer Target) (func() ([]string, error), error) {
 			if err != nil {
 				return nil, err
 			}
-			m, _, _ := parse(raw)
+			m, _, _ := parseReply(raw)
 			if len(m.items) != 4 {
 				return nil, fmt.Errorf("%q is not a pub/sub message", raw)
 			}
@@ -123,15 +123,15 @@ type reply struct {
 	items     []reply
 }
 
-func parse(b []byte) (r reply, rest []byte, err error) {
+func parseReply(b []byte) (r reply, rest []byte, err error) {
 	t, rest, err := resp.Next(b)
 	if err != nil {
-		return r, nil, fmt.Errorf("read %s: %w", brief(string(b)), err)
+		return r, nil, fmt.Errorf("read %s: %w", abbreviate(string(b)), err)
 	}
 	r = reply{kind: t.Kind, text: string(t.Text)}
 	for i := int64(0); t.Nests() && i < t.N; i++ {
 		var item reply
-		if item, rest, err = parse(rest); err != nil {
+		if item, rest, err = parseReply(rest); err != nil {
 			return r, nil, err
 		}
 		r.items = append(r.items, item)
@@ -145,16 +145,16 @@ func (t Target) sendCommands(v3 bool, commands ...[]string) ([]reply, error) {
 	b, err := t(v3, commands)
 	replies := make([]reply, len(commands))
 	for i := 0; i < len(replies) && err == nil; i++ {
-		replies[i], b, err = parse(b)
+		replies[i], b, err = parseReply(b)
 	}
 	if err == nil && len(b) > 0 {
-		err = fmt.Errorf("unexpected extra reply: %s", brief(string(bytes.TrimSpace(b))))
+		err = fmt.Errorf("unexpected extra reply: %s", abbreviate(string(bytes.TrimSpace(b))))
 	}
 	return replies, err
 }
 
-// brief formats an argument or a reply for a report, truncating it if it is long.
-func brief(s string) string {
+// abbreviate formats an argument or a reply for a report, truncating it if it is long.
+func abbreviate(s string) string {
 	const most = 400
 	switch {
 	case len(s) > most:

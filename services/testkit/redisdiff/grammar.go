@@ -55,7 +55,7 @@ var load = sync.OnceValue(func() *grammar {
 		text, _ := files.ReadFile("templates/" + e.Name())
 		for i, line := range strings.Split(string(text), "\n") {
 			if line != "" && line[0] != '#' {
-				g.add(strings.TrimSuffix(e.Name(), ".txt"), &parser{line, fmt.Sprintf("%s:%d", e.Name(), i+1)})
+				g.addLine(strings.TrimSuffix(e.Name(), ".txt"), &parser{line, fmt.Sprintf("%s:%d", e.Name(), i+1)})
 			}
 		}
 	}
@@ -121,27 +121,27 @@ var (
 	times        = regexp.MustCompile(`^\*(\d+)`)
 )
 
-func (g *grammar) add(group string, p *parser) {
-	if name, ok := p.match(ruleHead); ok {
+func (g *grammar) addLine(group string, p *parser) {
+	if name, ok := p.consumeMatch(ruleHead); ok {
 		if g.rules[name] != nil {
 			p.fail("the rule is already defined")
 		}
-		g.rules[name] = p.choice("")
+		g.rules[name] = p.parseChoice("")
 		return
 	}
 	t := &template{group: group, place: p.place, weight: 1}
-	if head, ok := p.match(templateHead); head == "grow" {
+	if head, ok := p.consumeMatch(templateHead); head == "grow" {
 		t.grows = true
 	} else if ok {
 		t.weight, _ = strconv.Atoi(head)
 	}
-	for more := true; more; more = p.take(";") {
-		if n, ok := p.match(times); ok {
+	for more := true; more; more = p.consumePrefix(";") {
+		if n, ok := p.consumeMatch(times); ok {
 			count, _ := strconv.Atoi(n)
 			t.commands = slices.Repeat(t.commands, count)
 			break
 		}
-		t.commands = append(t.commands, p.sequence())
+		t.commands = append(t.commands, p.parseSequence())
 	}
 	if p.rest != "" {
 		p.fail("the line should end")
@@ -155,12 +155,12 @@ type parser struct{ rest, place string }
 
 func (p *parser) fail(why string) { panic(fmt.Sprintf("%s: %s, at %q", p.place, why, p.rest)) }
 
-func (p *parser) take(prefix string) (ok bool) {
+func (p *parser) consumePrefix(prefix string) (ok bool) {
 	p.rest, ok = strings.CutPrefix(p.rest, prefix)
 	return ok
 }
 
-func (p *parser) match(r *regexp.Regexp) (string, bool) {
+func (p *parser) consumeMatch(r *regexp.Regexp) (string, bool) {
 	m := r.FindStringSubmatch(p.rest)
 	if m == nil {
 		return "", false
@@ -169,23 +169,23 @@ func (p *parser) match(r *regexp.Regexp) (string, bool) {
 	return m[1], true
 }
 
-func (p *parser) choice(end string) phrase {
+func (p *parser) parseChoice(end string) phrase {
 	var all []phrase
-	for more := true; more; more = p.take("|") {
-		all = append(all, p.sequence())
+	for more := true; more; more = p.consumePrefix("|") {
+		all = append(all, p.parseSequence())
 	}
-	if !p.take(end) || end == "" && p.rest != "" {
+	if !p.consumePrefix(end) || end == "" && p.rest != "" {
 		p.fail("brackets do not match")
 	}
 	return func(d *generator, args []string) []string { return all[d.IntN(len(all))](d, args) }
 }
 
-func (p *parser) sequence() phrase {
+func (p *parser) parseSequence() phrase {
 	var words [][]phrase
-	for p.rest = strings.TrimLeft(p.rest, " "); !p.at("|;)]}"); p.rest = strings.TrimLeft(p.rest, " ") {
+	for p.rest = strings.TrimLeft(p.rest, " "); !p.atEndOrAny("|;)]}"); p.rest = strings.TrimLeft(p.rest, " ") {
 		var parts []phrase
-		for !p.at(" |;)]}") {
-			parts = append(parts, p.part())
+		for !p.atEndOrAny(" |;)]}") {
+			parts = append(parts, p.parsePart())
 		}
 		words = append(words, parts)
 	}
@@ -203,33 +203,35 @@ func (p *parser) sequence() phrase {
 	}
 }
 
-// at reports whether the parser is at the end of the line or at one of chars.
-func (p *parser) at(chars string) bool { return p.rest == "" || strings.Contains(chars, p.rest[:1]) }
+// atEndOrAny reports whether the parser is at the end of the line or at one of chars.
+func (p *parser) atEndOrAny(chars string) bool {
+	return p.rest == "" || strings.Contains(chars, p.rest[:1])
+}
 
-func (p *parser) part() phrase {
+func (p *parser) parsePart() phrase {
 	switch {
-	case p.take("("):
-		return p.choice(")")
-	case p.take("["):
-		inner := p.choice("]")
+	case p.consumePrefix("("):
+		return p.parseChoice(")")
+	case p.consumePrefix("["):
+		inner := p.parseChoice("]")
 		return func(d *generator, args []string) []string {
 			if d.IntN(2) == 0 {
 				return args
 			}
 			return inner(d, args)
 		}
-	case p.take("{"):
-		return p.repetition()
-	case p.take("#"):
-		inner := p.part()
+	case p.consumePrefix("{"):
+		return p.parseRepetition()
+	case p.consumePrefix("#"):
+		inner := p.parsePart()
 		return func(d *generator, args []string) []string {
 			some := inner(d, nil)
 			return append(append(args, strconv.Itoa(len(some))), some...)
 		}
-	case p.take("<"):
+	case p.consumePrefix("<"):
 		var name string
 		name, p.rest, _ = strings.Cut(p.rest, ">")
-		return p.reference(name)
+		return p.parseReference(name)
 	}
 	word, err := strconv.QuotedPrefix(p.rest)
 	if err == nil {
@@ -243,9 +245,9 @@ func (p *parser) part() phrase {
 	return func(_ *generator, args []string) []string { return append(args, word) }
 }
 
-func (p *parser) repetition() phrase {
-	inner, least, most := p.choice("}"), 1, 4
-	if n, ok := p.match(times); ok {
+func (p *parser) parseRepetition() phrase {
+	inner, least, most := p.parseChoice("}"), 1, 4
+	if n, ok := p.consumeMatch(times); ok {
 		most, _ = strconv.Atoi(n)
 		least = most / 2
 	}
@@ -257,7 +259,7 @@ func (p *parser) repetition() phrase {
 	}
 }
 
-func (p *parser) reference(name string) phrase {
+func (p *parser) parseReference(name string) phrase {
 	var from, to int
 	if _, err := fmt.Sscanf(name, "%d..%d", &from, &to); err == nil {
 		return func(d *generator, args []string) []string { return append(args, strconv.Itoa(from+d.IntN(to-from+1))) }

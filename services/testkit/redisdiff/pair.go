@@ -17,7 +17,7 @@ func (c command) name() string { return strings.ToLower(c.args[0]) }
 func (c command) String() string {
 	var shown []string
 	for _, a := range c.args[:min(len(c.args), 24)] {
-		shown = append(shown, brief(a))
+		shown = append(shown, abbreviate(a))
 	}
 	if len(shown) < len(c.args) {
 		shown = append(shown, fmt.Sprintf("...(%d arguments)", len(c.args)))
@@ -33,10 +33,10 @@ type step struct {
 
 // needsFollowUp reports whether the step may need follow-up commands and so must end its pipeline.
 func (s step) needsFollowUp() bool {
-	return s.watches() || inquiries[s.commands[len(s.commands)-1].name()] != nil
+	return s.startsWithWatch() || inquiries[s.commands[len(s.commands)-1].name()] != nil
 }
 
-func (s step) watches() bool { return s.commands[0].name() == "watch" }
+func (s step) startsWithWatch() bool { return s.commands[0].name() == "watch" }
 
 // eventsMayDiffer reports whether the step's events may differ between the two sides.
 func (s step) eventsMayDiffer() bool {
@@ -73,8 +73,8 @@ func (p *pair) sendCommands(side Target, commands ...[]string) []reply {
 
 func (p *pair) sendCommand(side Target, args ...string) reply { return p.sendCommands(side, args)[0] }
 
-// events returns the keyspace events of both sides since the last call.
-func (p *pair) events() (want, got []string) {
+// collectEvents returns the keyspace events of both sides since the last call.
+func (p *pair) collectEvents() (want, got []string) {
 	if p.targetEvents != nil && p.err == nil {
 		if want, p.err = p.redisEvents(); p.err == nil {
 			got, p.err = p.targetEvents()
@@ -83,23 +83,23 @@ func (p *pair) events() (want, got []string) {
 	return want, got
 }
 
-func (p *pair) flush() {
+func (p *pair) flushDatabases() {
 	p.sendCommand(p.redis, "FLUSHDB")
 	if r := p.sendCommand(p.target, "FLUSHDB"); r.text != "OK" && p.err == nil {
 		p.err = fmt.Errorf("FLUSHDB: %q", r.raw)
 	}
-	p.events()
+	p.collectEvents()
 }
 
-// play sends the steps of history starting at index from, in pipelines of at most most steps. It
+// playHistory sends the steps of history starting at index from, in pipelines of at most most steps. It
 // returns the first difference.
-func (p *pair) play(history []step, from, most int) *difference {
+func (p *pair) playHistory(history []step, from, most int) *difference {
 	for from < len(history) && p.err == nil {
 		to := from + 1
 		for to < min(len(history), from+most) && !history[to-1].needsFollowUp() && !history[to-1].eventsMayDiffer() && !history[to].eventsMayDiffer() {
 			to++
 		}
-		if d := p.pipeline(history[from:to]); d != nil && p.err == nil {
+		if d := p.runPipeline(history[from:to]); d != nil && p.err == nil {
 			d.step += from
 			return d
 		}
@@ -108,7 +108,7 @@ func (p *pair) play(history []step, from, most int) *difference {
 	return nil
 }
 
-func (p *pair) pipeline(steps []step) *difference {
+func (p *pair) runPipeline(steps []step) *difference {
 	var all [][]string
 	for _, s := range steps {
 		for _, c := range s.commands {
@@ -116,10 +116,10 @@ func (p *pair) pipeline(steps []step) *difference {
 		}
 	}
 	want, got := p.sendCommands(p.redis, all...), p.sendCommands(p.target, all...)
-	if steps[len(steps)-1].watches() {
-		p.retry(all, want, got)
+	if steps[len(steps)-1].startsWithWatch() {
+		p.retryAbortedExec(all, want, got)
 	}
-	wantEvents, gotEvents := p.events()
+	wantEvents, gotEvents := p.collectEvents()
 	for i, s := range steps {
 		if d := p.compareReplies(s.commands, want, got); d != nil {
 			d.step = i
@@ -133,9 +133,9 @@ func (p *pair) pipeline(steps []step) *difference {
 	return nil
 }
 
-// retry repeats a transaction on the target if its EXEC was aborted there but succeeded on Redis.
+// retryAbortedExec repeats a transaction on the target if its EXEC was aborted there but succeeded on Redis.
 // Clients must expect such an abort even if no watched key changed. Run checks that it is rare.
-func (p *pair) retry(commands [][]string, want, got []reply) {
+func (p *pair) retryAbortedExec(commands [][]string, want, got []reply) {
 	last := len(commands) - 1
 	if want[last].kind != '*' {
 		return
@@ -170,10 +170,10 @@ func (p *pair) compareReplies(commands []command, want, got []reply) *difference
 	return nil
 }
 
-// contents returns steps that read every key that Redis holds.
-func (p *pair) contents() []step {
+// readAllKeysSteps returns steps that read every key that Redis holds.
+func (p *pair) readAllKeysSteps() []step {
 	read := func(args ...string) step { return step{commands: []command{{args: args}}} }
-	steps, keys := []step{read("KEYS", "*")}, texts(p.sendCommand(p.redis, "KEYS", "*").items)
+	steps, keys := []step{read("KEYS", "*")}, replyTexts(p.sendCommand(p.redis, "KEYS", "*").items)
 	slices.Sort(keys)
 	for _, key := range keys {
 		steps = append(steps, read("TYPE", key), read("PEXPIRETIME", key), map[string]step{
@@ -193,8 +193,8 @@ func (p *pair) contents() []step {
 // stops after ten seconds, and returns a nil history if the difference cannot be reproduced.
 func (p *pair) minimizeHistory(history []step, d *difference) ([]step, *difference) {
 	try := func(steps []step, most int) bool {
-		p.flush()
-		again := p.play(steps, 0, most)
+		p.flushDatabases()
+		again := p.playHistory(steps, 0, most)
 		if again == nil || again.about != d.about {
 			return false
 		}

@@ -9,7 +9,7 @@ import (
 )
 
 func second(t *testing.T) (target Target, events func() ([]string, error)) {
-	p := connect(t, Config{Events: func() ([]string, error) { return nil, nil }})
+	p := connectPair(t, Config{Events: func() ([]string, error) { return nil, nil }})
 	return p.redis, p.redisEvents
 }
 

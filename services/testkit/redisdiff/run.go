@@ -47,7 +47,7 @@ const (
 // difference it continues with the next round, without the template that caused it.
 func Run(t testing.TB, cfg Config) {
 	t.Helper()
-	r := &run{Config: cfg, generator: newGenerator(seed.Of(t, 1)), pair: connect(t, cfg)}
+	r := &run{Config: cfg, generator: newGenerator(seed.Of(t, 1)), pair: connectPair(t, cfg)}
 	for _, tm := range load().templates {
 		if tm.group == common || len(cfg.Groups) == 0 || slices.Contains(cfg.Groups, tm.group) {
 			r.templates = append(r.templates, slices.Repeat([]*template{tm}, tm.weight)...)
@@ -55,8 +55,8 @@ func Run(t testing.TB, cfg Config) {
 	}
 	reports := 0
 	for round := range length.Setting(t, "NODEDB_TEST_ROUNDS", cfg.Rounds) {
-		if history, d := r.round(round); d != nil {
-			t.Errorf("round %d: %s", round, r.report(history, d))
+		if history, d := r.runRound(round); d != nil {
+			t.Errorf("round %d: %s", round, r.reportDifference(history, d))
 			reports++
 		}
 		if r.err != nil {
@@ -71,7 +71,7 @@ func Run(t testing.TB, cfg Config) {
 	}
 }
 
-func connect(t testing.TB, cfg Config) *pair {
+func connectPair(t testing.TB, cfg Config) *pair {
 	addr := peer.Redis(t, "--hz", "500", "--notify-keyspace-events", EventClasses) // Redis checks timeouts at this frequency
 	dial := func() *Conn {
 		c, err := Dial(addr)
@@ -95,29 +95,29 @@ type run struct {
 	templates []*template // each is repeated according to its weight
 }
 
-func (r *run) round(n int) (history []step, d *difference) {
+func (r *run) runRound(n int) (history []step, d *difference) {
 	r.v3 = n%2 == 1
-	r.flush()
+	r.flushDatabases()
 	for phase := range 3 {
 		from := len(history)
 		for i := range phaseSteps {
-			history = append(history, r.next(phase == 1 && (i < 6 || r.IntN(25) == 0)))
+			history = append(history, r.nextStep(phase == 1 && (i < 6 || r.IntN(25) == 0)))
 		}
-		if d = r.play(history, from, 1+r.IntN(longestPipeline)); d != nil || r.err != nil {
+		if d = r.playHistory(history, from, 1+r.IntN(longestPipeline)); d != nil || r.err != nil {
 			break
 		}
 		if r.Pause != nil {
 			r.Pause(n, phase)
 		}
-		from, history = len(history), append(history, r.contents()...)
-		if d = r.play(history, from, longestPipeline); d != nil {
+		from, history = len(history), append(history, r.readAllKeysSteps()...)
+		if d = r.playHistory(history, from, longestPipeline); d != nil {
 			break
 		}
 	}
 	return history, d
 }
 
-func (r *run) next(grow bool) step {
+func (r *run) nextStep(grow bool) step {
 	if grow || !r.Transactions || r.IntN(12) > 0 {
 		return r.generateStep(grow)
 	}
@@ -183,8 +183,8 @@ func (d *generator) mutateArgs(args []string) []string {
 	return args
 }
 
-// report formats a difference and excludes its template from the rest of the run.
-func (r *run) report(history []step, d *difference) string {
+// reportDifference formats a difference and excludes its template from the rest of the run.
+func (r *run) reportDifference(history []step, d *difference) string {
 	var b strings.Builder
 	short, d := r.minimizeHistory(history, d)
 	if short == nil {
@@ -214,6 +214,6 @@ func (r *run) report(history []step, d *difference) string {
 	if same = max(0, same-150); same > 0 {
 		fmt.Fprintf(&b, "from byte %d on, ", same)
 	}
-	fmt.Fprintf(&b, "of %v\nRedis:  %s\ntarget: %s", d.command, brief(d.want[same:]), brief(d.got[same:]))
+	fmt.Fprintf(&b, "of %v\nRedis:  %s\ntarget: %s", d.command, abbreviate(d.want[same:]), abbreviate(d.got[same:]))
 	return b.String()
 }
