@@ -156,7 +156,7 @@ func (a *API) Close(ctx context.Context) error {
 
 // Execute executes req on its shard.
 func (a *API) Execute(ctx context.Context, req *wire.ExecuteRequest, sink func(*value.Batch) error) (reply *wire.ExecuteReply, err error) {
-	s, err := a.enter(req.Shard)
+	s, err := a.beginRequest(req.Shard)
 	if err != nil {
 		return nil, err
 	}
@@ -204,9 +204,9 @@ func (a *API) Execute(ctx context.Context, req *wire.ExecuteRequest, sink func(*
 // leadership transfer takes.
 const electionTimeout = 500 * time.Millisecond
 
-// enter registers a request and returns its shard, or nil if the shard is not hosted here. Unless
+// beginRequest registers a request and returns its shard, or nil if the shard is not hosted here. Unless
 // it fails, the caller must call requests.Done.
-func (a *API) enter(id uint32) (*shard.Shard, error) {
+func (a *API) beginRequest(id uint32) (*shard.Shard, error) {
 	a.mu.RLock()
 	defer a.mu.RUnlock()
 	if a.closed {

@@ -344,7 +344,7 @@ func (cl *client) do(vshard uint16, op plan.Op, keyed bool, more ...func(*wire.E
 	d := cl.c.snap.ShardOf(vshard)
 	deadline := time.Now().Add(5 * time.Minute)
 	for attempt := 0; ; attempt++ {
-		node := cl.leaders.choose(d, "", attempt)
+		node := cl.leaders.chooseReplica(d, "", attempt)
 		req := &wire.ExecuteRequest{Shard: d.ID, Epoch: d.Epoch, Op: op, TimeoutMS: 5_000}
 		for _, f := range more {
 			f(req)
@@ -361,10 +361,10 @@ func (cl *client) do(vshard uint16, op plan.Op, keyed bool, more ...func(*wire.E
 			return nil
 		})
 		if err == nil {
-			cl.leaders.led(d.ID, node, reply.Term)
+			cl.leaders.recordLeader(d.ID, node, reply.Term)
 			return reply, rows, nil
 		}
-		hinted := cl.leaders.refused(d.ID, node, err)
+		hinted := cl.leaders.recordRefusal(d.ID, node, err)
 		safety := dberr.CodeOf(err).Safety()
 		ended := errors.Is(err, context.DeadlineExceeded) && safety != dberr.Unknown // a read, or a write not yet sent
 		if safety != dberr.Safe && !ended && !(keyed && safety == dberr.Unknown) {

@@ -20,7 +20,7 @@ func (a *API) Waits(_ context.Context, w *wire.LockWaits) (wire.LockVictims, err
 	if d == nil {
 		return nil, dberr.New(dberr.NoLeader, "there is no shard map yet")
 	}
-	s, err := a.enter(d.ID)
+	s, err := a.beginRequest(d.ID)
 	if err != nil {
 		return nil, err
 	}
@@ -99,10 +99,10 @@ func (a *API) reportWaits(ctx context.Context, d *catalog.Shard, attempt int, w 
 	if d == nil || len(d.Replicas) == 0 {
 		return nil, dberr.New(dberr.NoLeader, "there is no shard map yet")
 	}
-	node := a.leaders.choose(d, a.node, attempt)
+	node := a.leaders.chooseReplica(d, a.node, attempt)
 	victims, err := a.waitsAt(ctx, node, w)
 	if err != nil {
-		a.leaders.refused(d.ID, node, err)
+		a.leaders.recordRefusal(d.ID, node, err)
 	}
 	return victims, err
 }

@@ -25,7 +25,7 @@ type Guarded struct {
 
 // Execute executes req if the requesting role is authorized.
 func (g Guarded) Execute(ctx context.Context, req *wire.ExecuteRequest, sink func(*value.Batch) error) (*wire.ExecuteReply, error) {
-	if err := g.admit(ctx, req); err != nil {
+	if err := g.authorizeRequest(ctx, req); err != nil {
 		return nil, err
 	}
 	return g.API.Execute(ctx, req, sink)
@@ -35,7 +35,7 @@ func (g Guarded) Execute(ctx context.Context, req *wire.ExecuteRequest, sink fun
 // gateway has already seen.
 const catalogTimeout = 2 * time.Second
 
-func (g Guarded) admit(ctx context.Context, req *wire.ExecuteRequest) error {
+func (g Guarded) authorizeRequest(ctx context.Context, req *wire.ExecuteRequest) error {
 	by, op := &req.By, req.Op
 	if b, ok := op.(*plan.Bundle); ok && !by.Job && len(b.Ops) > 0 {
 		return g.admitBundle(ctx, by, b)
@@ -48,7 +48,7 @@ func (g Guarded) admit(ctx context.Context, req *wire.ExecuteRequest) error {
 	case by.User == "" && (a.Open || a.Class == plan.Ends || a.Class == plan.AwaitsOutcome):
 		return nil
 	default:
-		return g.allow(ctx, by, &a)
+		return g.authorizeWithCatalogWait(ctx, by, &a)
 	}
 }
 
@@ -58,14 +58,14 @@ func (g Guarded) admitBundle(ctx context.Context, by *wire.Principal, b *plan.Bu
 	for _, op := range b.Ops {
 		part, a := *by, op.About()
 		part.Enforcement = by.Enforcement || op.Kind() == plan.KindClaim || a.Class == plan.Locks
-		if err := g.allow(ctx, &part, &a); err != nil {
+		if err := g.authorizeWithCatalogWait(ctx, &part, &a); err != nil {
 			return err
 		}
 	}
 	return nil
 }
 
-func (g Guarded) allow(ctx context.Context, by *wire.Principal, a *plan.About) error {
+func (g Guarded) authorizeWithCatalogWait(ctx context.Context, by *wire.Principal, a *plan.About) error {
 	if by.User == "" {
 		return dberr.New(dberr.InsufficientPrivilege, "permission denied: the request names no role")
 	}

@@ -61,13 +61,13 @@ func (a *API) sendEachAttempt(ctx context.Context, vshard uint16, next func() pl
 		if d == nil || len(d.Replicas) == 0 {
 			return nil, dberr.New(dberr.NoLeader, "no replica owns vshard %d", vshard)
 		}
-		node := a.leaders.choose(d, a.node, attempt)
+		node := a.leaders.chooseReplica(d, a.node, attempt)
 		reply, err := a.send(ctx, d, node, op)
 		if err == nil {
-			a.leaders.led(d.ID, node, reply.Term)
+			a.leaders.recordLeader(d.ID, node, reply.Term)
 			return reply, nil
 		}
-		hinted := a.leaders.refused(d.ID, node, err)
+		hinted := a.leaders.recordRefusal(d.ID, node, err)
 		if ctx.Err() != nil || a.ctx.Err() != nil || !isRetryable(err) || op.About().Engine != "" && dberr.CodeOf(err).Safety() != dberr.Safe {
 			return nil, err
 		}
@@ -122,9 +122,9 @@ type leader struct {
 	term uint64
 }
 
-// choose returns the replica to try: the last known leader if there is one, and otherwise each
+// chooseReplica returns the replica to try: the last known leader if there is one, and otherwise each
 // replica in turn, starting with the local one.
-func (l *leaders) choose(d *catalog.Shard, own string, attempt int) string {
+func (l *leaders) chooseReplica(d *catalog.Shard, own string, attempt int) string {
 	l.mu.Lock()
 	defer l.mu.Unlock()
 	if h, ok := l.hints[d.ID]; ok && h.node != "" && d.On(h.node) {
@@ -134,20 +134,20 @@ func (l *leaders) choose(d *catalog.Shard, own string, attempt int) string {
 	return d.Replicas[(from+attempt)%len(d.Replicas)]
 }
 
-// led records that a replica has responded as the leader.
-func (l *leaders) led(shard uint32, node string, term uint64) {
+// recordLeader records that a replica has responded as the leader.
+func (l *leaders) recordLeader(shard uint32, node string, term uint64) {
 	l.mu.Lock()
 	defer l.mu.Unlock()
-	l.note(shard, leader{node, term})
+	l.updateIfNewer(shard, leader{node, term})
 }
 
-// refused updates the cache from a replica's error, and reports whether the error named another
+// recordRefusal updates the cache from a replica's error, and reports whether the error named another
 // leader.
-func (l *leaders) refused(shard uint32, node string, err error) (hinted bool) {
+func (l *leaders) recordRefusal(shard uint32, node string, err error) (hinted bool) {
 	l.mu.Lock()
 	defer l.mu.Unlock()
 	if e, ok := dberr.As(err); ok && e.Code == dberr.NotLeader && e.Leader != "" && e.Leader != node {
-		if l.note(shard, leader{e.Leader, e.LeaderTerm}) {
+		if l.updateIfNewer(shard, leader{e.Leader, e.LeaderTerm}) {
 			return true
 		}
 	}
@@ -157,8 +157,8 @@ func (l *leaders) refused(shard uint32, node string, err error) (hinted bool) {
 	return false
 }
 
-// note records a leader unless one from a later term is known. Caller holds l.mu.
-func (l *leaders) note(shard uint32, n leader) bool {
+// updateIfNewer records a leader unless one from a later term is known. Caller holds l.mu.
+func (l *leaders) updateIfNewer(shard uint32, n leader) bool {
 	if l.hints == nil {
 		l.hints = map[uint32]leader{}
 	}

@@ -23,7 +23,7 @@ const (
 // Shard executes an administrative request, from the placement driver or an operator, on a shard's
 // replica.
 func (a *API) Shard(ctx context.Context, req *wire.ShardRequest) (*wire.ShardStatus, error) {
-	s, err := a.enter(req.Shard)
+	s, err := a.beginRequest(req.Shard)
 	if err != nil {
 		return nil, err
 	}
