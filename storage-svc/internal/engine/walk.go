@@ -122,7 +122,7 @@ func (w *Walker) Next(ctx context.Context) (prefix []byte, v mvcc.Version, ok bo
 		case len(w.heads) > 0:
 			err = w.advance()
 		case w.begun < max(1, len(w.span.Parts)):
-			err = w.begin()
+			err = w.beginNextPart()
 		default:
 			return nil, v, false, nil
 		}
@@ -154,8 +154,8 @@ func (w *Walker) Count(top int64) {
 	}
 }
 
-// begin moves all cursors to the next part of the span.
-func (w *Walker) begin() error {
+// beginNextPart moves all cursors to the next part of the span.
+func (w *Walker) beginNextPart() error {
 	parts, i := w.span.Parts, w.begun
 	if w.span.Reverse {
 		i = len(parts) - 1 - i
@@ -163,7 +163,7 @@ func (w *Walker) begin() error {
 	w.begun, w.counted = w.begun+1, 0
 	for _, c := range w.cursors {
 		if len(parts) > 1 {
-			w.narrow(c, parts[i])
+			w.setCursorBounds(c, parts[i])
 		}
 		w.heads = slices.Insert(w.heads, 0, c)
 		if err := w.advance(); err != nil {
@@ -173,7 +173,7 @@ func (w *Walker) begin() error {
 	return nil
 }
 
-func (w *Walker) narrow(c cursor, part plan.Span) {
+func (w *Walker) setCursorBounds(c cursor, part plan.Span) {
 	w.key = append(mvcc.AppendHeader(w.key[:0], c.shard.ID, w.coll, w.span.Index), part.Lower...)
 	n, upper := len(w.key), c.shard.Span.Upper
 	if len(part.Upper) > 0 {
