@@ -45,17 +45,17 @@ func (w *writer) reportUniqueKeys(x *index.Index, before, after bool, pk []byte,
 	row := plan.OwnerOf(vshard, pk)
 	if had {
 		from.Index, from.From = x.Desc.ID, row
-		err = w.report(from)
+		err = w.reportChangedKey(from)
 	}
 	if has && err == nil {
 		to.Index, to.To = x.Desc.ID, row
-		err = w.report(to)
+		err = w.reportChangedKey(to)
 	}
 	return err
 }
 
-// report adds a changed key to the result, for the gateway to process.
-func (w *writer) report(k plan.OwnedKey) error {
+// reportChangedKey adds a changed key to the result, for the gateway to process.
+func (w *writer) reportChangedKey(k plan.OwnedKey) error {
 	w.result.Claims = append(w.result.Claims, k)
 	if w.claimed += len(k.Key) + len(k.From) + len(k.To) + 32; w.claimed > maxClaims {
 		return dberr.New(dberr.ProgramLimitExceeded, "the statement changes more than %d MB of keys", maxClaims>>20).
@@ -64,9 +64,9 @@ func (w *writer) report(k plan.OwnedKey) error {
 	return nil
 }
 
-// claim transfers a unique key to the row that k names, or releases it. It fails if another row
+// claimUniqueKey transfers a unique key to the row that k names, or releases it. It fails if another row
 // owns the key.
-func (w *writer) claim(tx engine.Tx, op *plan.Claim, k *plan.OwnedKey) error {
+func (w *writer) claimUniqueKey(tx engine.Tx, op *plan.Claim, k *plan.OwnedKey) error {
 	x := w.table.index(k.Index)
 	if x == nil || !x.Desc.Unique {
 		return dberr.New(dberr.SchemaChanged, "unique index %d is gone", k.Index)
@@ -177,9 +177,9 @@ func (w *writer) errKeyTaken(x *index.Index, key []byte) error {
 		On(d.Schema, d.Name).WithConstraint(x.Desc.Name)
 }
 
-// conflicts reports whether row v exists and has the same key in a unique index as the proposed row
+// hasUniqueConflict reports whether row v exists and has the same key in a unique index as the proposed row
 // r.
-func (w *writer) conflicts(id catalog.ID, r *plan.Row, v mvcc.Version) (bool, error) {
+func (w *writer) hasUniqueConflict(id catalog.ID, r *plan.Row, v mvcc.Version) (bool, error) {
 	x := w.table.index(id)
 	if x == nil {
 		return false, dberr.New(dberr.SchemaChanged, "unique index %d is gone", id)

@@ -12,7 +12,7 @@ import (
 // Differs implements engine.Reader.
 func (r *reader) Differs(ctx context.Context, seen [2]engine.Shard) (row []byte, err error) {
 	for i := 0; i < len(seen) && row == nil && err == nil; i++ {
-		err = r.each(ctx, &seen[i], func(prefix []byte, v mvcc.Version) (bool, error) {
+		err = r.forEachRow(ctx, &seen[i], func(prefix []byte, v mvcc.Version) (bool, error) {
 			// A version that is not newer than the first view is also in that view, so the first pass
 			// has checked it.
 			if i == 1 && v.TS <= seen[0].View.At() || !r.mayPass(prefix, v) {
@@ -28,8 +28,8 @@ func (r *reader) Differs(ctx context.Context, seen [2]engine.Shard) (row []byte,
 	return row, err
 }
 
-// each is like engine.Walk, for the rows that the read accesses.
-func (r *reader) each(ctx context.Context, s *engine.Shard, f func(prefix []byte, v mvcc.Version) (bool, error)) error {
+// forEachRow is like engine.Walk, for the rows that the read accesses.
+func (r *reader) forEachRow(ctx context.Context, s *engine.Shard, f func(prefix []byte, v mvcc.Version) (bool, error)) error {
 	if r.about.Scans {
 		return engine.Walk(ctx, s.View, s.Span, s.ID, r.table.desc.ID, f)
 	}
@@ -56,7 +56,7 @@ func (r *reader) mayPass(prefix []byte, v mvcc.Version) bool {
 	}
 	var passes value.Value
 	var err error
-	if r.vals, err = r.layout.row(r.vals, prefix, v); err == nil {
+	if r.vals, err = r.layout.decodeRow(r.vals, prefix, v); err == nil {
 		r.spare.Reset(r.layout.all)
 		r.spare.AppendRow(r.vals)
 		passes, err = r.filter.Eval(r.ctx, &r.spare, 0)

@@ -11,9 +11,9 @@ import (
 	"nodedb.internal/storage-svc/internal/mvcc"
 )
 
-// put writes a row and its index entries, replacing old, which is nil for a new row. vals holds the
+// putRow writes a row and its index entries, replacing old, which is nil for a new row. vals holds the
 // decoded new values if the caller has them.
-func (w *writer) put(tx engine.Tx, prefix, pk []byte, vshard uint16, old *mvcc.Version, tuple []byte, vals []value.Value) error {
+func (w *writer) putRow(tx engine.Tx, prefix, pk []byte, vshard uint16, old *mvcc.Version, tuple []byte, vals []value.Value) error {
 	t := w.table
 	if len(t.indexes) > 0 || t.reportsKeys() {
 		var err error
@@ -39,25 +39,25 @@ func (w *writer) put(tx engine.Tx, prefix, pk []byte, vshard uint16, old *mvcc.V
 	}
 	tx.Put(prefix, mvcc.AppendValue(make([]byte, 0, 3+len(tuple)), vshard, tuple))
 	if w.returns != nil {
-		return w.returning(prefix, vshard, tuple)
+		return w.addReturningRow(prefix, vshard, tuple)
 	}
 	return nil
 }
 
-func (w *writer) returning(prefix []byte, vshard uint16, tuple []byte) error {
-	row, err := w.returns.layout.row(w.vals, prefix, mvcc.Version{Value: mvcc.AppendValue(nil, vshard, tuple)})
+func (w *writer) addReturningRow(prefix []byte, vshard uint16, tuple []byte) error {
+	row, err := w.returns.layout.decodeRow(w.vals, prefix, mvcc.Version{Value: mvcc.AppendValue(nil, vshard, tuple)})
 	if err != nil {
 		return err
 	}
 	w.vals = row
-	w.fill(w.returns.layout, row)
+	w.setBatchRow(w.returns.layout, row)
 	return w.returns.add(w.ctx, &w.batch)
 }
 
-// remove deletes the row v and its entries.
-func (w *writer) remove(tx engine.Tx, prefix, pk []byte, vshard uint16, v mvcc.Version) error {
+// removeRow deletes the row v and its entries.
+func (w *writer) removeRow(tx engine.Tx, prefix, pk []byte, vshard uint16, v mvcc.Version) error {
 	if w.returns != nil {
-		if err := w.returning(prefix, vshard, v.Payload()); err != nil {
+		if err := w.addReturningRow(prefix, vshard, v.Payload()); err != nil {
 			return err
 		}
 	}
@@ -95,7 +95,7 @@ func (w *writer) updateIndexEntries(tx engine.Tx, pk []byte, vshard uint16, befo
 		var from, to, had, has []byte
 		var err error
 		if before != nil {
-			from, had, err = x.Entry(w.header(x), w.ctx, &w.before)
+			from, had, err = x.Entry(w.indexHeader(x), w.ctx, &w.before)
 			if isDataException(err) {
 				// A row for which the index expression fails has no entry. Such a row predates the
 				// index, and the index build will fail on it.
@@ -106,7 +106,7 @@ func (w *writer) updateIndexEntries(tx engine.Tx, pk []byte, vshard uint16, befo
 			}
 		}
 		if after != nil && x.Desc.State != catalog.DeleteOnly { // In that state, writes only remove entries.
-			if to, has, err = x.Entry(w.header(x), w.ctx, &w.after); err != nil {
+			if to, has, err = x.Entry(w.indexHeader(x), w.ctx, &w.after); err != nil {
 				return err
 			}
 		}
@@ -121,7 +121,7 @@ func (w *writer) updateIndexEntries(tx engine.Tx, pk []byte, vshard uint16, befo
 	return nil
 }
 
-// header returns the header of an index entry's key.
-func (w *writer) header(x *index.Index) []byte {
+// indexHeader returns the header of an index entry's key.
+func (w *writer) indexHeader(x *index.Index) []byte {
 	return mvcc.AppendHeader(make([]byte, 0, 64), w.shard, w.table.desc.ID, x.Desc.ID)
 }

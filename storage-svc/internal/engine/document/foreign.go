@@ -19,10 +19,10 @@ type referable struct {
 	columns []uint32
 }
 
-// differ reports whether two rows differ in any of the given columns.
-func (t *Table) differ(columns []uint32, a, b []value.Value) bool {
+// columnsDiffer reports whether two rows differ in any of the given columns.
+func (t *Table) columnsDiffer(columns []uint32, a, b []value.Value) bool {
 	for _, id := range columns {
-		at := t.position(id)
+		at := t.columnPosition(id)
 		if a[at].IsNull() != b[at].IsNull() || !a[at].IsNull() && value.Compare(a[at], b[at]) != 0 {
 			return true
 		}
@@ -30,10 +30,10 @@ func (t *Table) differ(columns []uint32, a, b []value.Value) bool {
 	return false
 }
 
-// key encodes the given columns of a row as a key, and counts how many of them are NULL.
-func (t *Table) key(columns []uint32, row []value.Value) (key []byte, nulls int) {
+// encodeKey encodes the given columns of a row as a key, and counts how many of them are NULL.
+func (t *Table) encodeKey(columns []uint32, row []value.Value) (key []byte, nulls int) {
 	for _, id := range columns {
-		v := row[t.position(id)]
+		v := row[t.columnPosition(id)]
 		if v.IsNull() {
 			nulls++
 		}
@@ -56,12 +56,12 @@ func (w *writer) reportForeignKeys(before, after []value.Value, pk []byte, vshar
 	}
 	for i := range d.ForeignKeys {
 		k := &d.ForeignKeys[i]
-		if before != nil && !w.table.differ(k.Columns, before, after) {
+		if before != nil && !w.table.columnsDiffer(k.Columns, before, after) {
 			continue
 		}
-		switch key, nulls := w.table.key(k.Columns, after); {
+		switch key, nulls := w.table.encodeKey(k.Columns, after); {
 		case nulls == 0:
-			if err := w.report(plan.OwnedKey{Index: k.ID, Key: key}); err != nil {
+			if err := w.reportChangedKey(plan.OwnedKey{Index: k.ID, Key: key}); err != nil {
 				return err
 			}
 		case k.MatchFull && nulls < len(k.Columns):
@@ -75,10 +75,10 @@ func (w *writer) reportForeignKeys(before, after []value.Value, pk []byte, vshar
 func (w *writer) reportLostKeys(before, after []value.Value, pk []byte, vshard uint16) error {
 	t := w.table
 	for _, k := range t.keys {
-		if !k.index.Referenced || after != nil && !t.differ(k.columns, before, after) {
+		if !k.index.Referenced || after != nil && !t.columnsDiffer(k.columns, before, after) {
 			continue
 		}
-		key, nulls := t.key(k.columns, before)
+		key, nulls := t.encodeKey(k.columns, before)
 		if nulls > 0 {
 			continue
 		}
@@ -87,16 +87,16 @@ func (w *writer) reportLostKeys(before, after []value.Value, pk []byte, vshard u
 			ids := slices.Sorted(slices.Values(k.columns))
 			vals := make([]value.Value, len(ids))
 			for i, id := range ids {
-				vals[i] = after[t.position(id)]
+				vals[i] = after[t.columnPosition(id)]
 			}
 			gone.To = value.AppendTupleNulls(nil, ids, vals, ids...)
 		}
-		if err := w.report(gone); err != nil {
+		if err := w.reportChangedKey(gone); err != nil {
 			return err
 		}
 	}
 	if after != nil || t.desc.HiddenKey {
 		return nil
 	}
-	return w.report(plan.OwnedKey{Index: t.desc.PrimaryKeyID, VShard: vshard, Key: slices.Clone(pk)})
+	return w.reportChangedKey(plan.OwnedKey{Index: t.desc.PrimaryKeyID, VShard: vshard, Key: slices.Clone(pk)})
 }

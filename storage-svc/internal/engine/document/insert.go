@@ -27,7 +27,7 @@ func (w *writer) insert(tx engine.Tx, r *plan.Row) error {
 		case !settled || !v.Live(w.now):
 			return err
 		case w.write.Conflict == nil:
-			return w.duplicate(r)
+			return w.errDuplicateKey(r)
 		case tx.Snapshot() > 0 && v.TS > tx.Snapshot():
 			return errConcurrent()
 		}
@@ -38,7 +38,7 @@ func (w *writer) insert(tx engine.Tx, r *plan.Row) error {
 		return err
 	}
 	if c := w.write.Conflict; c != nil && c.Arbiter != 0 {
-		if same, err := w.conflicts(c.Arbiter, r, v); err != nil || !same {
+		if same, err := w.hasUniqueConflict(c.Arbiter, r, v); err != nil || !same {
 			tx.Unlock(prefix, !v.Live(w.now))
 			w.result.Affected = -1
 			return err
@@ -48,11 +48,11 @@ func (w *writer) insert(tx engine.Tx, r *plan.Row) error {
 		switch c := w.write.Conflict; {
 		case c == nil && !w.write.Overwrite:
 			tx.Unlock(prefix, false)
-			return w.duplicate(r)
+			return w.errDuplicateKey(r)
 		case tx.Snapshot() > 0 && v.TS > tx.Snapshot() && !v.Own:
 			return errConcurrent()
 		case w.write.Overwrite:
-			return w.count(w.put(tx, prefix, r.Key, r.VShard, &v, r.Tuple, nil))
+			return w.countIfWritten(w.putRow(tx, prefix, r.Key, r.VShard, &v, r.Tuple, nil))
 		case len(c.Set) == 0:
 			tx.Unlock(prefix, true) // Any wait was only for another transaction's write of the row.
 			return nil
@@ -66,7 +66,7 @@ func (w *writer) insert(tx engine.Tx, r *plan.Row) error {
 		}
 	}
 	w.result.Affected++
-	return w.put(tx, prefix, r.Key, r.VShard, nil, r.Tuple, nil)
+	return w.putRow(tx, prefix, r.Key, r.VShard, nil, r.Tuple, nil)
 }
 
 // onConflict evaluates DO UPDATE over the existing row and the proposed one.
@@ -76,11 +76,11 @@ func (w *writer) onConflict(tx engine.Tx, prefix []byte, r *plan.Row, v mvcc.Ver
 			WithHint("Ensure that no rows proposed for insertion within the same command have duplicate constrained values.")
 	}
 	l := w.layout
-	existing, err := l.row(nil, prefix, v)
+	existing, err := l.decodeRow(nil, prefix, v)
 	if err != nil {
 		return err
 	}
-	proposed, err := l.row(nil, prefix, mvcc.Version{Value: mvcc.AppendValue(nil, r.VShard, r.Tuple)})
+	proposed, err := l.decodeRow(nil, prefix, mvcc.Version{Value: mvcc.AppendValue(nil, r.VShard, r.Tuple)})
 	if err != nil {
 		return err
 	}
@@ -95,5 +95,5 @@ func (w *writer) onConflict(tx engine.Tx, prefix []byte, r *plan.Row, v mvcc.Ver
 			return nil
 		}
 	}
-	return w.count(w.change(tx, prefix, r.Key, r.VShard, v))
+	return w.countIfWritten(w.updateRow(tx, prefix, r.Key, r.VShard, v))
 }

@@ -67,7 +67,7 @@ func (w *writer) lockKeys(tx engine.Tx, prefix []byte, before, after []value.Val
 
 // sameKeys reports whether two versions of a row agree in all keys that other rows may reference.
 func (t *Table) sameKeys(a, b []value.Value) bool {
-	return !slices.ContainsFunc(t.keys, func(k referable) bool { return t.differ(k.columns, a, b) })
+	return !slices.ContainsFunc(t.keys, func(k referable) bool { return t.columnsDiffer(k.columns, a, b) })
 }
 
 // saveSeenVersion saves the version in which a scan found a row that is to be locked with KEY SHARE.

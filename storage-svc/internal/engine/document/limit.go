@@ -22,7 +22,7 @@ func newLimit(src *plan.Source) (l limit, err error) {
 	switch {
 	case src.Limit == 0:
 		return l, nil
-	case src.Aggregate == nil && !sorts(src):
+	case src.Aggregate == nil && !needsSort(src):
 		return limit{most: src.Limit}, nil
 	case src.Sorted <= 0:
 		return l, nil
@@ -38,8 +38,8 @@ func newLimit(src *plan.Source) (l limit, err error) {
 	return l, err
 }
 
-// sorts reports whether the rows must be sorted after they are read.
-func sorts(src *plan.Source) bool { return src.Sorted < len(src.OrderBy) }
+// needsSort reports whether the rows must be sorted after they are read.
+func needsSort(src *plan.Source) bool { return src.Sorted < len(src.OrderBy) }
 
 // countRow counts the last row of b. It reports whether that row is needed, and whether more rows may
 // be.

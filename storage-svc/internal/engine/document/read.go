@@ -80,7 +80,7 @@ func (r *reader) Open(shards []engine.Shard, small int, budget *exec.Budget) (_ 
 			return nil, err
 		}
 	}
-	return r.pipeline(budget)
+	return r.buildPipeline(budget)
 }
 
 // Close ends the scan, if there is one.
@@ -91,9 +91,9 @@ func (r *reader) Close() error {
 	return r.walk.Close()
 }
 
-// pipeline adds sorting, projection and aggregation on top of the rows.
-func (r *reader) pipeline(budget *exec.Budget) (exec.Operator, error) {
-	var op exec.Operator = exec.SourceFunc(r.fill)
+// buildPipeline adds sorting, projection and aggregation on top of the rows.
+func (r *reader) buildPipeline(budget *exec.Budget) (exec.Operator, error) {
+	var op exec.Operator = exec.SourceFunc(r.fillBatch)
 	src := r.src
 	if src.Aggregate != nil {
 		a, err := exec.NewAggregation(exec.Partial, src.Aggregate.GroupBy, src.Aggregate.Calls)
@@ -102,7 +102,7 @@ func (r *reader) pipeline(budget *exec.Budget) (exec.Operator, error) {
 		}
 		return &exec.Aggregate{Input: op, Aggregation: a, C: r.ctx, Memory: budget}, nil
 	}
-	if sorts(src) {
+	if needsSort(src) {
 		keys, err := exec.CompileKeys(src.OrderBy)
 		if err != nil {
 			return nil, err
@@ -119,11 +119,11 @@ func (r *reader) pipeline(budget *exec.Budget) (exec.Operator, error) {
 	return op, nil
 }
 
-// fill is the pipeline's source. It produces the next rows that pass the filter and the limits. If
+// fillBatch is the pipeline's source. It produces the next rows that pass the filter and the limits. If
 // a row causes an error, the rows before it are returned first.
-func (r *reader) fill(ctx context.Context, b *value.Batch) error {
+func (r *reader) fillBatch(ctx context.Context, b *value.Batch) error {
 	for r.err == nil {
-		r.err = r.gather(ctx, b)
+		r.err = r.gatherRows(ctx, b)
 		r.batch = min(4*r.batch, exec.BatchRows)
 		if len(r.passed) == 0 || r.err == errLarge {
 			continue
@@ -139,9 +139,9 @@ func (r *reader) fill(ctx context.Context, b *value.Batch) error {
 	return r.err
 }
 
-// gather fills b with the next rows and records which ones have passed. It filters each row as it
+// gatherRows fills b with the next rows and records which ones have passed. It filters each row as it
 // is read, so that it reads no more than the limits need.
-func (r *reader) gather(ctx context.Context, b *value.Batch) error {
+func (r *reader) gatherRows(ctx context.Context, b *value.Batch) error {
 	b.Reset(r.layout.all)
 	r.passed = r.passed[:0]
 	for bytes := 0; b.N < r.batch && bytes < exec.BatchBytes; {
@@ -158,7 +158,7 @@ func (r *reader) gather(ctx context.Context, b *value.Batch) error {
 		if !v.Live(r.now) {
 			continue
 		}
-		if r.vals, err = r.layout.row(r.vals, prefix, v); err != nil {
+		if r.vals, err = r.layout.decodeRow(r.vals, prefix, v); err != nil {
 			return err
 		}
 		b.AppendRow(r.vals)

@@ -28,8 +28,8 @@ func (t *Table) describeRow(vals []value.Value) (row []string) {
 	return row
 }
 
-// duplicate returns the error for an insert whose primary key already exists.
-func (w *writer) duplicate(r *plan.Row) error {
+// errDuplicateKey returns the error for an insert whose primary key already exists.
+func (w *writer) errDuplicateKey(r *plan.Row) error {
 	d := w.table.desc
 	vals, err := w.table.decode(nil, r.Tuple)
 	if err != nil {
@@ -37,7 +37,7 @@ func (w *writer) duplicate(r *plan.Row) error {
 	}
 	var names, texts []string
 	for _, id := range d.PrimaryKey {
-		p := w.table.position(id)
+		p := w.table.columnPosition(id)
 		if p < 0 { // the hidden key
 			continue
 		}

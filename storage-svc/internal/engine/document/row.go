@@ -36,7 +36,7 @@ func (t *Table) newLayout(ids []uint32, types []value.Type) (*layout, error) {
 		if i > 0 && id <= l.ids[i-1] {
 			return nil, dberr.New(dberr.Internal, "column %d comes after column %d", id, l.ids[i-1])
 		}
-		p := t.position(id)
+		p := t.columnPosition(id)
 		if p < 0 {
 			return nil, dberr.New(dberr.SchemaChanged, "collection %q no longer has column %d", t.desc.Name, id)
 		}
@@ -54,15 +54,15 @@ func (t *Table) layoutOf(ids []uint32) (*layout, error) {
 	for i, id := range ids {
 		if id == catalog.RowID {
 			types[i] = value.Of(value.Int8)
-		} else if p := t.position(id); p >= 0 {
+		} else if p := t.columnPosition(id); p >= 0 {
 			types[i] = t.types[p]
 		}
 	}
 	return t.newLayout(ids, types)
 }
 
-// row appends the values of one row to dst[:0]. The values share memory with the arguments.
-func (l *layout) row(dst []value.Value, prefix []byte, v mvcc.Version) ([]value.Value, error) {
+// decodeRow appends the values of one row to dst[:0]. The values share memory with the arguments.
+func (l *layout) decodeRow(dst []value.Value, prefix []byte, v mvcc.Version) ([]value.Value, error) {
 	dst = dst[:0]
 	if l.hidden {
 		id, _, err := value.DecodeKey(value.Of(value.Int8), mvcc.UserKey(prefix), false, false)
@@ -73,7 +73,7 @@ func (l *layout) row(dst []value.Value, prefix []byte, v mvcc.Version) ([]value.
 	}
 	n := len(dst)
 	dst = append(dst, l.missing...)
-	return dst, l.table.unreadable(value.DecodeTuple(v.Payload(), l.ids, l.types, dst[n:]))
+	return dst, l.table.errUnreadableRow(value.DecodeTuple(v.Payload(), l.ids, l.types, dst[n:]))
 }
 
 // compiled caches compiled expressions by identity. Plans are cached and immutable, so a frequently
@@ -99,7 +99,7 @@ func compile(e expr.Expr) (exec.Compiled, error) {
 	if err != nil {
 		return c, err
 	}
-	if large(e) {
+	if isLargeExpr(e) {
 		return c, nil
 	}
 	if compiled.n.Add(1) > maxCompiled {
@@ -110,7 +110,7 @@ func compile(e expr.Expr) (exec.Compiled, error) {
 	return c, nil
 }
 
-func large(e expr.Expr) bool {
+func isLargeExpr(e expr.Expr) bool {
 	n := 0
 	expr.Walk(e, func(x expr.Expr) bool {
 		n++

@@ -66,14 +66,14 @@ func (t *Table) Summarize(ctx context.Context, view *mvcc.View, shard uint32, de
 				return nil, err
 			}
 			var err error
-			if k.lower, err = s.stretch(k, rows); err == nil && k.lower != nil {
-				halves, err = s.halve(halves, k)
+			if k.lower, err = s.sampleRange(k, rows); err == nil && k.lower != nil {
+				halves, err = s.splitRange(halves, k)
 			}
 			if err != nil {
 				return nil, err
 			}
 		}
-		ranges, rows = thin(halves, d.width, r), d.stretch
+		ranges, rows = thinRanges(halves, d.width, r), d.stretch
 	}
 	return s.into.Summary(), nil
 }
@@ -85,9 +85,9 @@ type sampler struct {
 	row   []value.Value
 }
 
-// stretch samples the first rows of a range. It returns the prefix of the next row, or nil if there
+// sampleRange samples the first rows of a range. It returns the prefix of the next row, or nil if there
 // is none.
-func (s *sampler) stretch(k keyRange, rows int) (next []byte, err error) {
+func (s *sampler) sampleRange(k keyRange, rows int) (next []byte, err error) {
 	c, err := s.view.Scan(k.lower, k.upper, false)
 	if err != nil {
 		return nil, err
@@ -110,24 +110,24 @@ func (s *sampler) stretch(k keyRange, rows int) (next []byte, err error) {
 	return nil, c.Err()
 }
 
-// halve splits a range, whose lower bound is a row, into two halves and appends them to dst. A
+// splitRange splits a range, whose lower bound is a row, into two halves and appends them to dst. A
 // range with only one row is appended unchanged.
-func (s *sampler) halve(dst []keyRange, k keyRange) ([]keyRange, error) {
+func (s *sampler) splitRange(dst []keyRange, k keyRange) ([]keyRange, error) {
 	c, err := s.view.Scan(k.lower, k.upper, true)
 	if err != nil {
 		return nil, err
 	}
 	if c.Next() && !bytes.Equal(c.Prefix(), k.lower) {
-		mid := middle(k.lower, c.Prefix())
+		mid := middleKey(k.lower, c.Prefix())
 		dst = append(dst, keyRange{k.lower, mid, k.weight})
 		k.lower, k.upper = mid, append(bytes.Clone(c.Prefix()), 0)
 	}
 	return append(dst, k), errors.Join(c.Err(), c.Close())
 }
 
-// middle returns a key about halfway between low and high. The key is greater than low and not
+// middleKey returns a key about halfway between low and high. The key is greater than low and not
 // greater than high.
-func middle(low, high []byte) []byte {
+func middleKey(low, high []byte) []byte {
 	same := 0
 	for same < len(low) && low[same] == high[same] {
 		same++
@@ -142,9 +142,9 @@ func middle(low, high []byte) []byte {
 	return binary.BigEndian.AppendUint64(bytes.Clone(low[:same]), from+(to-from)/2)
 }
 
-// thin reduces the number of ranges to width. It repeatedly takes the two neighbors with the lowest
+// thinRanges reduces the number of ranges to width. It repeatedly takes the two neighbors with the lowest
 // weight and keeps one, chosen at random by weight, to represent both.
-func thin(ranges []keyRange, width int, r *rand.Rand) []keyRange {
+func thinRanges(ranges []keyRange, width int, r *rand.Rand) []keyRange {
 	both := func(i int) float64 { return ranges[i].weight + ranges[i+1].weight }
 	for len(ranges) > width {
 		at := 0

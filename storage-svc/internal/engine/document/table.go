@@ -65,8 +65,8 @@ func (t *Table) Query(op plan.Op, _ uint32, _ int64) (engine.Query, error) {
 	return nil, dberr.New(dberr.Internal, "operation %T is not a query", op)
 }
 
-// position returns the index of a column in ids, or -1 if there is no such column.
-func (t *Table) position(id uint32) int {
+// columnPosition returns the index of a column in ids, or -1 if there is no such column.
+func (t *Table) columnPosition(id uint32) int {
 	for i, have := range t.ids {
 		if have == id {
 			return i
@@ -78,11 +78,11 @@ func (t *Table) position(id uint32) int {
 // decode appends the values of all columns of a row to dst[:0].
 func (t *Table) decode(dst []value.Value, tuple []byte) ([]value.Value, error) {
 	dst = append(dst[:0], t.missing...)
-	return dst, t.unreadable(value.DecodeTuple(tuple, t.ids, t.types, dst))
+	return dst, t.errUnreadableRow(value.DecodeTuple(tuple, t.ids, t.types, dst))
 }
 
-// unreadable returns the error to report for a row that cannot be decoded.
-func (t *Table) unreadable(err error) error {
+// errUnreadableRow returns the error to report for a row that cannot be decoded.
+func (t *Table) errUnreadableRow(err error) error {
 	if err != nil && t.opaque != nil {
 		return t.opaque
 	}

@@ -156,7 +156,7 @@ func equalIDs(a, b []uint32) bool {
 func (t *Table) newSetter(set []plan.Assign, checks []plan.RowCheck) (*setter, error) {
 	s := &setter{}
 	for _, a := range set {
-		p := t.position(a.Column)
+		p := t.columnPosition(a.Column)
 		if p < 0 {
 			return nil, dberr.New(dberr.SchemaChanged, "collection %q no longer has column %d", t.desc.Name, a.Column)
 		}
@@ -174,7 +174,7 @@ func (t *Table) newSetter(set []plan.Assign, checks []plan.RowCheck) (*setter, e
 				return nil, err
 			}
 			x.expr = &c
-		} else if x.column = t.position(k.NotNull); x.column < 0 {
+		} else if x.column = t.columnPosition(k.NotNull); x.column < 0 {
 			continue
 		}
 		s.checks = append(s.checks, x)
@@ -209,7 +209,7 @@ func (w *writer) Result() *engine.Result { return &w.result }
 func (w *writer) Do(tx engine.Tx, i int) error {
 	switch op := w.op.(type) {
 	case *plan.Claim:
-		return w.claim(tx, op, &op.Keys[i])
+		return w.claimUniqueKey(tx, op, &op.Keys[i])
 	case *plan.BackfillKeys:
 		return w.backfillKey(tx, op, &op.Keys[i])
 	case *plan.BackfillIndex:
@@ -260,7 +260,7 @@ func (w *writer) Row(tx engine.Tx, prefix []byte, vshard uint16) error {
 		tx.Unlock(prefix, true)
 		return nil
 	}
-	if ok, err := w.indexed(prefix, vshard, v); err != nil || !ok {
+	if ok, err := w.isInIndexSpan(prefix, vshard, v); err != nil || !ok {
 		tx.Unlock(prefix, false)
 		return err
 	}
@@ -271,11 +271,11 @@ func (w *writer) Row(tx engine.Tx, prefix []byte, vshard uint16) error {
 	pk := mvcc.UserKey(prefix)
 	switch {
 	case w.update != nil:
-		if err := w.change(tx, prefix, pk, vshard, v); err != nil {
+		if err := w.updateRow(tx, prefix, pk, vshard, v); err != nil {
 			return err
 		}
 	case w.lock == plan.NoLock:
-		if err := w.remove(tx, prefix, pk, vshard, v); err != nil {
+		if err := w.removeRow(tx, prefix, pk, vshard, v); err != nil {
 			return err
 		}
 	default:
@@ -290,24 +290,24 @@ func errConcurrent() error {
 	return dberr.New(dberr.SerializationFailure, "could not serialize access due to concurrent update")
 }
 
-// fill sets w.batch to the single row vals in layout l.
-func (w *writer) fill(l *layout, vals []value.Value) {
+// setBatchRow sets w.batch to the single row vals in layout l.
+func (w *writer) setBatchRow(l *layout, vals []value.Value) {
 	w.batch.Reset(l.all)
 	w.batch.AppendRow(vals)
 }
 
-// count counts a row only if its write succeeded, because a row that must wait for a lock is
+// countIfWritten counts a row only if its write succeeded, because a row that must wait for a lock is
 // evaluated again.
-func (w *writer) count(err error) error {
+func (w *writer) countIfWritten(err error) error {
 	if err == nil {
 		w.result.Affected++
 	}
 	return err
 }
 
-// change applies the update to row v and writes the result. w.batch must hold the input of the
+// updateRow applies the update to row v and writes the result. w.batch must hold the input of the
 // update's expressions.
-func (w *writer) change(tx engine.Tx, prefix, pk []byte, vshard uint16, v mvcc.Version) error {
+func (w *writer) updateRow(tx engine.Tx, prefix, pk []byte, vshard uint16, v mvcc.Version) error {
 	t := w.table
 	var err error
 	if w.old, err = t.decode(w.old, v.Payload()); err != nil {
@@ -321,18 +321,18 @@ func (w *writer) change(tx engine.Tx, prefix, pk []byte, vshard uint16, v mvcc.V
 		}
 		w.next[at] = x
 	}
-	if err := w.check(w.next, prefix); err != nil {
+	if err := w.checkRow(w.next, prefix); err != nil {
 		return err
 	}
 	tuple := t.encode(w.next)
 	if err := wire.CheckRow(pk, tuple); err != nil {
 		return err
 	}
-	return w.put(tx, prefix, pk, vshard, &v, tuple, w.next)
+	return w.putRow(tx, prefix, pk, vshard, &v, tuple, w.next)
 }
 
-// check applies the row checks of an update to the new values.
-func (w *writer) check(vals []value.Value, prefix []byte) error {
+// checkRow applies the row checks of an update to the new values.
+func (w *writer) checkRow(vals []value.Value, prefix []byte) error {
 	t := w.table
 	filled := false
 	for _, k := range w.update.checks {
@@ -353,9 +353,9 @@ func (w *writer) check(vals []value.Value, prefix []byte) error {
 				row = append(row, id)
 			}
 			for _, id := range w.layout.ids {
-				row = append(row, vals[t.position(id)])
+				row = append(row, vals[t.columnPosition(id)])
 			}
-			w.fill(w.layout, row)
+			w.setBatchRow(w.layout, row)
 		}
 		ok, err := k.expr.Eval(w.ctx, &w.batch, 0)
 		if err != nil {
@@ -396,10 +396,10 @@ func (w *writer) matches(prefix []byte, v mvcc.Version) (bool, error) {
 		return true, nil
 	}
 	var err error
-	if w.vals, err = w.layout.row(w.vals, prefix, v); err != nil {
+	if w.vals, err = w.layout.decodeRow(w.vals, prefix, v); err != nil {
 		return false, err
 	}
-	w.fill(w.layout, w.vals)
+	w.setBatchRow(w.layout, w.vals)
 	if w.filter == nil {
 		return true, nil
 	}
@@ -407,9 +407,9 @@ func (w *writer) matches(prefix []byte, v mvcc.Version) (bool, error) {
 	return ok.IsTrue(), err
 }
 
-// indexed reports whether a row's index entry is still within the scanned span. This needs a
+// isInIndexSpan reports whether a row's index entry is still within the scanned span. This needs a
 // separate check, because the filter omits the condition that the span represents.
-func (w *writer) indexed(prefix []byte, vshard uint16, v mvcc.Version) (bool, error) {
+func (w *writer) isInIndexSpan(prefix []byte, vshard uint16, v mvcc.Version) (bool, error) {
 	if w.index == nil {
 		return true, nil
 	}
@@ -418,7 +418,7 @@ func (w *writer) indexed(prefix []byte, vshard uint16, v mvcc.Version) (bool, er
 		return false, err
 	}
 	w.before.Set(w.old, vshard, mvcc.UserKey(prefix))
-	key, _, err := w.index.Entry(w.header(w.index), w.ctx, &w.before)
+	key, _, err := w.index.Entry(w.indexHeader(w.index), w.ctx, &w.before)
 	if err != nil || key == nil {
 		return false, err
 	}
