@@ -28,6 +28,6 @@ func NewRuntimes(cfg engine.Config) (runtimes []Runtime) {
 
 // Stateful returns the engine of a collection if it keeps state at leaders, and nil otherwise.
 func Stateful(c *catalog.Collection) engine.Stateful {
-	s, _ := named(c.Engine).(engine.Stateful)
+	s, _ := engineByName(c.Engine).(engine.Stateful)
 	return s
 }

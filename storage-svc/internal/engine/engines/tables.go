@@ -10,8 +10,8 @@ import (
 	"nodedb.internal/storage-svc/internal/engine"
 )
 
-// named returns the engine with this name.
-func named(name catalog.Engine) engine.Engine {
+// engineByName returns the engine with this name.
+func engineByName(name catalog.Engine) engine.Engine {
 	for _, e := range all {
 		if e.Name() == name {
 			return e
@@ -25,7 +25,7 @@ func Check(a *plan.About, c *catalog.Collection) error {
 	if !engine.Own(a) || a.Engine == c.Engine {
 		return nil
 	}
-	return dberr.New(dberr.WrongObjectType, "%q is not %s", c.Name, named(a.Engine).Noun())
+	return dberr.New(dberr.WrongObjectType, "%q is not %s", c.Name, engineByName(a.Engine).Noun())
 }
 
 // Tables caches the Tables of the descriptors in use. It is safe for concurrent use.
@@ -51,7 +51,7 @@ func (ts *Tables) Of(c *catalog.Collection) (engine.Table, error) {
 	if t != nil && t.Desc() == c {
 		return t, nil
 	}
-	t, err := named(c.Engine).Open(c)
+	t, err := engineByName(c.Engine).Open(c)
 	if err != nil {
 		return nil, fmt.Errorf("collection %q: %w", c.Name, err)
 	}
