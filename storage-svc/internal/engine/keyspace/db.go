@@ -18,19 +18,19 @@ func (t *table) Now() int64 {
 }
 
 func (t *table) Expect(key []byte) {
-	if s := t.find(key); s != nil && s.is(huge) && !t.st.patient {
+	if s := t.find(key); s != nil && s.hasFlag(huge) && !t.st.patient {
 		t.fail(t.loadInBackground(s))
 	}
 }
 
-func (t *table) Get(key []byte) *object.Object { return t.object(t.find(key)) }
+func (t *table) Get(key []byte) *object.Object { return t.loadObject(t.find(key)) }
 
-// object returns the object in a slot, loading its elements if necessary.
-func (t *table) object(s *slot) *object.Object {
-	if s == nil || !s.is(present) {
+// loadObject returns the object in a slot, loading its elements if necessary.
+func (t *table) loadObject(s *slot) *object.Object {
+	if s == nil || !s.hasFlag(present) {
 		return nil
 	}
-	if s.is(cold) {
+	if s.hasFlag(cold) {
 		if err := t.loadElements(s); err != nil {
 			t.fail(err)
 			return nil
@@ -46,7 +46,7 @@ func (t *table) Changed(key []byte) {
 	if s == nil || s.key != string(key) {
 		s = t.slots.get(keyspace.Hash(t.desc, key), key)
 	}
-	if s != nil && s.is(present) && !s.is(cold|lent) {
+	if s != nil && s.hasFlag(present) && !s.hasFlag(cold|lent) {
 		t.markChanged(s)
 	}
 }
@@ -57,14 +57,14 @@ func (t *table) Put(key []byte, o object.Object) *object.Object {
 		return &object.Object{Bytes: append([]byte(nil), o.Bytes...), Items: o.Items, Expires: o.Expires}
 	}
 	if s == nil {
-		s = t.add(keyspace.Hash(t.desc, key), key)
+		s = t.addSlot(keyspace.Hash(t.desc, key), key)
 	}
-	if !s.is(present) {
+	if !s.hasFlag(present) {
 		t.Notify(keyspace.NewKeyEvents, "new", key)
 	}
 	t.dropElements(s)
 	room := s.Bytes[:0]
-	if n := len(o.Bytes); n > cap(room) || n < cap(room)/2 || s.is(packed) { // a background load may be decoding a packed dump
+	if n := len(o.Bytes); n > cap(room) || n < cap(room)/2 || s.hasFlag(packed) { // a background load may be decoding a packed dump
 		room = nil
 	}
 	s.Bytes, s.Items, s.Expires = append(room, o.Bytes...), o.Items, o.Expires
@@ -75,7 +75,7 @@ func (t *table) Put(key []byte, o object.Object) *object.Object {
 
 func (t *table) Delete(key []byte) bool {
 	s := t.find(key)
-	if s == nil || !s.is(present) {
+	if s == nil || !s.hasFlag(present) {
 		return false
 	}
 	t.remove(s)
@@ -112,7 +112,7 @@ func (t *table) Publish(m keyspace.Message) int {
 	if c := &st.call; c.DB != nil && !c.InTime() { // a command can produce a million events, each matched against all patterns
 		return 0
 	}
-	clients, wanted := st.hub.audience(m)
+	clients, wanted := st.hub.countSubscribers(m)
 	if before := len(st.messages); wanted && st.err == nil {
 		m.Keyspace = t.desc.ID
 		st.messages = m.Append(st.messages)

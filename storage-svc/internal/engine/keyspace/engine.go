@@ -33,12 +33,16 @@ type collection struct{ rows *document.Table }
 
 func (c collection) Desc() *catalog.Collection { return c.rows.Desc() }
 
-func (c collection) refuse() error {
+func (c collection) errUnsupported() error {
 	return dberr.New(dberr.FeatureNotSupported, "this operation is not supported on keyspace %q", c.Desc().Name)
 }
 
-func (c collection) Reader(plan.Op, *expr.Ctx, int64) (engine.Reader, error) { return nil, c.refuse() }
-func (c collection) Query(plan.Op, uint32, int64) (engine.Query, error)      { return nil, c.refuse() }
+func (c collection) Reader(plan.Op, *expr.Ctx, int64) (engine.Reader, error) {
+	return nil, c.errUnsupported()
+}
+func (c collection) Query(plan.Op, uint32, int64) (engine.Query, error) {
+	return nil, c.errUnsupported()
+}
 
 func (c collection) Summarize(ctx context.Context, view *mvcc.View, shard uint32, d engine.Depth) (*stats.Summary, error) {
 	return c.rows.Summarize(ctx, view, shard, d)
@@ -49,31 +53,31 @@ func (c collection) Writer(op plan.Op, shard uint32, _ *expr.Ctx, _ int64) (engi
 	switch op := op.(type) {
 	case *plan.KeyspaceLend:
 		for _, k := range op.Keys {
-			if err := at.check(k); err != nil {
+			if err := at.checkKey(k); err != nil {
 				return nil, err
 			}
-			w.heads = append(w.heads, at.head(nil, k.Key))
+			w.heads = append(w.heads, at.appendHeadPrefix(nil, k.Key))
 		}
 	case *plan.KeyspaceStore:
 		for _, r := range op.Rows {
-			if err := at.check(plan.Key{VShard: r.VShard, Key: r.Key}); err != nil {
+			if err := at.checkKey(plan.Key{VShard: r.VShard, Key: r.Key}); err != nil {
 				return nil, err
 			}
-			val, err := stored(r)
+			val, err := storedHeadValue(r)
 			if err != nil {
 				return nil, err
 			}
-			w.heads, w.values = append(w.heads, at.head(nil, r.Key)), append(w.values, val)
+			w.heads, w.values = append(w.heads, at.appendHeadPrefix(nil, r.Key)), append(w.values, val)
 		}
 	default:
-		return nil, c.refuse()
+		return nil, c.errUnsupported()
 	}
 	return w, nil
 }
 
-// check rejects a key that could never be looked up again, because it is too long or in the wrong
+// checkKey rejects a key that could never be looked up again, because it is too long or in the wrong
 // vshard.
-func (l layout) check(k plan.Key) error {
+func (l layout) checkKey(k plan.Key) error {
 	switch {
 	case len(k.Key) > keyspace.MaxKey:
 		return dberr.New(dberr.ProgramLimitExceeded, "a key of keyspace %q may have at most %d bytes", l.desc.Name, keyspace.MaxKey)
@@ -83,8 +87,8 @@ func (l layout) check(k plan.Key) error {
 	return nil
 }
 
-// stored returns the stored value of a head that a transaction writes.
-func stored(r plan.Row) ([]byte, error) {
+// storedHeadValue returns the stored value of a head that a transaction writes.
+func storedHeadValue(r plan.Row) ([]byte, error) {
 	if len(r.Tuple) == 0 {
 		return mvcc.AppendTombstone(nil, r.VShard), nil
 	}

@@ -46,13 +46,13 @@ func (st *Store) evict(bytes int64) (more bool) {
 		before := t.bytes
 		for n := 0; n < evictBuckets && t.bytes > t.wheel.bytes && st.memory.used.Load() > bytes; n++ {
 			var end uint64
-			near, end = t.slots.neighbours(near[:0], t.hand)
+			near, end = t.slots.appendBucketSlots(near[:0], t.hand)
 			t.hand, t.warming = uint32(end), false
 			for _, s := range near {
-				if s.is(used) {
+				if s.hasFlag(used) {
 					s.flags &^= used
-				} else if !s.is(lent) && !st.inFlight(s.version) {
-					t.forget(s)
+				} else if !s.hasFlag(lent) && !st.inFlight(s.version) {
+					t.forgetSlot(s)
 				}
 			}
 		}
@@ -64,23 +64,23 @@ func (st *Store) evict(bytes int64) (more bool) {
 func (t *table) forgetTraces() {
 	for len(t.traces) > 0 && !t.warming {
 		s := t.traces[0]
-		if !s.is(present | lent) {
+		if !s.hasFlag(present | lent) {
 			if t.st.inFlight(s.version) {
 				return
 			}
-			t.forget(s)
+			t.forgetSlot(s)
 		}
 		t.traces[0], t.traces = nil, t.traces[1:]
 	}
 }
 
-// forget removes a slot whose changes are applied, unless it was already removed.
-func (t *table) forget(s *slot) {
+// forgetSlot removes a slot whose changes are applied, unless it was already removed.
+func (t *table) forgetSlot(s *slot) {
 	if !t.slots.remove(s) {
 		return
 	}
-	t.account(-int64(s.size) * grain)
+	t.accountBytes(-int64(s.size) * grain)
 	gone := &t.gone[s.hash%uint32(len(t.gone))]
 	*gone = max(*gone, s.version)
-	t.whole, t.unwritten, t.last = t.whole && !s.is(present), t.unwritten || s.is(modified), nil
+	t.whole, t.unwritten, t.last = t.whole && !s.hasFlag(present), t.unwritten || s.hasFlag(modified), nil
 }

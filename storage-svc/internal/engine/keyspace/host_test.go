@@ -193,7 +193,9 @@ func (h *testHost) AwaitPrepared(context.Context, catalog.ID) error {
 	return nil
 }
 
-func (h *testHost) head(key string) []byte { return layout{1, h.desc}.head(nil, []byte(key)) }
+func (h *testHost) head(key string) []byte {
+	return layout{1, h.desc}.appendHeadPrefix(nil, []byte(key))
+}
 
 // lend locks keys for a transaction.
 func (h *testHost) lend(keys ...string) {
@@ -271,7 +273,7 @@ func (h *testHost) stored(index catalog.ID) (n int) {
 	lower, upper := mvcc.IndexSpan(1, h.desc.ID, index, nil, nil)
 	it, err := h.Iterate(mvcc.AppendBare(nil, lower), mvcc.AppendBare(nil, upper))
 	must(h.t, err)
-	must(h.t, each(it, func(_, _ []byte) (bool, error) { n++; return true, nil }))
+	must(h.t, forEachEntry(it, func(_, _ []byte) (bool, error) { n++; return true, nil }))
 	return n
 }
 

@@ -63,7 +63,7 @@ func (h *hub) init(home bool) {
 	h.home, h.feedBytes, h.more, h.feeds = home, feedBytes, make(chan struct{}, 1), map[uint64]*feed{}
 }
 
-func (f *feed) audience(m keyspace.Message) int {
+func (f *feed) countSubscribers(m keyspace.Message) int {
 	if m.Sharded {
 		return f.topics[keyspace.ShardChannel][string(m.Channel)]
 	}
@@ -77,13 +77,13 @@ func (f *feed) audience(m keyspace.Message) int {
 	return n
 }
 
-// audience returns the number of subscribers to a message that this shard knows of, and whether the
+// countSubscribers returns the number of subscribers to a message that this shard knows of, and whether the
 // message needs to be sent.
-func (h *hub) audience(m keyspace.Message) (clients int, wanted bool) {
+func (h *hub) countSubscribers(m keyspace.Message) (clients int, wanted bool) {
 	h.mu.Lock()
 	defer h.mu.Unlock()
 	for _, f := range h.feeds {
-		clients += f.audience(m)
+		clients += f.countSubscribers(m)
 	}
 	return clients, clients > 0 || !h.home
 }
@@ -102,9 +102,9 @@ func (h *hub) subscriptions(yield func(keyspace.Subscription) bool) {
 	}
 }
 
-// post adds committed messages to the outbox. It is called while their log entry is applied, so it
+// addToOutbox adds committed messages to the outbox. It is called while their log entry is applied, so it
 // must not block.
-func (h *hub) post(messages []byte) {
+func (h *hub) addToOutbox(messages []byte) {
 	if len(messages) == 0 {
 		return
 	}
@@ -168,20 +168,20 @@ func (st *Store) Deliver(ctx context.Context) {
 func (h *hub) fillFeeds() (room chan struct{}) {
 	h.mu.Lock()
 	defer h.mu.Unlock()
-	for h.pending() {
+	for h.hasPending() {
 		if h.hasFullFeed() {
 			if h.room == nil {
 				h.room = make(chan struct{})
 			}
 			return h.room
 		}
-		h.send(h.takeFromOutbox())
+		h.sendToFeeds(h.takeFromOutbox())
 	}
 	h.behind = time.Time{}
 	return nil
 }
 
-func (h *hub) pending() bool {
+func (h *hub) hasPending() bool {
 	h.out.Lock()
 	defer h.out.Unlock()
 	return len(h.outbox) > 0
@@ -197,7 +197,7 @@ func (h *hub) hasFullFeed() (full bool) {
 		now := time.Now()
 		f.full, h.behind = cmp.Or(f.full, now), cmp.Or(h.behind, now)
 		if now.Sub(f.full) >= fullFeedTimeout || now.Sub(h.behind) >= feedLife {
-			h.end(id)
+			h.closeFeed(id)
 		} else {
 			full = true
 		}
@@ -224,16 +224,16 @@ func validMessages(messages []byte) []byte {
 	}
 }
 
-// send appends messages to the subscribed feeds, stopping at the first malformed one. The caller
+// sendToFeeds appends messages to the subscribed feeds, stopping at the first malformed one. The caller
 // holds h.mu.
-func (h *hub) send(messages []byte) {
+func (h *hub) sendToFeeds(messages []byte) {
 	for {
 		m, rest, err := keyspace.NextMessage(messages)
 		if err != nil {
 			return
 		}
 		for _, f := range h.feeds {
-			if f.audience(m) == 0 {
+			if f.countSubscribers(m) == 0 {
 				continue
 			}
 			f.wakeReader()
@@ -273,7 +273,7 @@ func (st *Store) drainOutbox() {
 			st.Deliver(st.ctx)
 			continue
 		}
-		for st.ctx.Err() == nil && st.forward() {
+		for st.ctx.Err() == nil && st.forwardOutbox() {
 		}
 	}
 }
@@ -290,9 +290,9 @@ func (st *Store) Lost(until time.Time) {
 	h.signalOutbox()
 }
 
-// forward reports any loss to the home shard and then sends it the outbox. It returns false if
+// forwardOutbox reports any loss to the home shard and then sends it the outbox. It returns false if
 // there was nothing to do.
-func (st *Store) forward() bool {
+func (st *Store) forwardOutbox() bool {
 	h := &st.hub
 	h.out.Lock()
 	lost, messages, carried := h.lost, h.outbox, h.carried
@@ -330,18 +330,18 @@ func (st *Store) forward() bool {
 	return true
 }
 
-// expire closes the feeds of frontends that have stopped polling.
-func (h *hub) expire(now time.Time) {
+// expireFeeds closes the feeds of frontends that have stopped polling.
+func (h *hub) expireFeeds(now time.Time) {
 	h.mu.Lock()
 	defer h.mu.Unlock()
 	for id, f := range h.feeds {
 		if now.Sub(f.lastRequest) > feedLife {
-			h.end(id)
+			h.closeFeed(id)
 		}
 	}
 }
 
-func (h *hub) end(id uint64) {
+func (h *hub) closeFeed(id uint64) {
 	if f := h.feeds[id]; f != nil {
 		f.wakeReader()
 		h.wakePublishers()
@@ -354,7 +354,7 @@ func (h *hub) close() {
 	defer h.mu.Unlock()
 	h.closed = true
 	for id := range h.feeds {
-		h.end(id)
+		h.closeFeed(id)
 	}
 }
 
@@ -371,7 +371,7 @@ func (st *Store) Feed(ctx context.Context, op *plan.Feed) ([]byte, error) {
 		// would treat a long delay as a loss.
 		soon, cancel := context.WithTimeout(ctx, fullFeedTimeout)
 		defer cancel()
-		h.post(validMessages(op.Data))
+		h.addToOutbox(validMessages(op.Data))
 		st.Deliver(soon)
 		return nil, nil
 	}
@@ -396,12 +396,12 @@ func (h *hub) serve(op *plan.Feed) (messages []byte, news chan struct{}, err err
 	case h.closed:
 		return nil, nil, engine.ErrStopped
 	case op.Verb == plan.FeedClose:
-		h.end(op.ID)
+		h.closeFeed(op.ID)
 		return nil, nil, nil
 	case op.Verb == plan.FeedMissed:
 		for id, f := range h.feeds {
 			if time.Since(f.opened) >= op.Age {
-				h.end(id)
+				h.closeFeed(id)
 			}
 		}
 		return nil, nil, nil

@@ -45,7 +45,7 @@ func TestFeedsFromBeforeALossEnd(t *testing.T) {
 			if overflows {
 				other.hub.outbox = make([]byte, feedBytes)
 			}
-			if other.hub.post(keyspace.Message{}.Append(nil)); overflows {
+			if other.hub.addToOutbox(keyspace.Message{}.Append(nil)); overflows {
 				other.hub.outbox = nil
 			}
 			go other.drainOutbox()
@@ -69,7 +69,7 @@ func TestLateSubscriptionsUndoNothing(t *testing.T) {
 		_, err := st.Feed(t.Context(), &op)
 		must(t, err)
 	}
-	if clients, _ := st.hub.audience(keyspace.Message{Channel: []byte("news")}); clients != 1 {
+	if clients, _ := st.hub.countSubscribers(keyspace.Message{Channel: []byte("news")}); clients != 1 {
 		t.Errorf("%d clients, want 1", clients)
 	}
 }
@@ -91,7 +91,7 @@ func TestWhoPublishesWaitsUntilHomeHasIt(t *testing.T) {
 		host := slow{got: make(chan []byte, 1)}
 		st := NewStore(t.Context(), 2, false, host, nil)
 		go st.drainOutbox()
-		st.hub.post(keyspace.Message{}.Append(nil))
+		st.hub.addToOutbox(keyspace.Message{}.Append(nil))
 		synctest.Wait() // the message is in flight
 		if st.Deliver(t.Context()); len(host.got) == 0 {
 			t.Error("the client's next message may overtake this one")
@@ -119,7 +119,7 @@ func TestABurstWaitsForTheFeeds(t *testing.T) {
 			if forwarded {
 				go st.Feed(t.Context(), &plan.Feed{Verb: plan.FeedPublish, Data: burst})
 			} else {
-				st.hub.post(burst)
+				st.hub.addToOutbox(burst)
 				go st.Deliver(t.Context())
 			}
 			for len(got) < len(burst) {
@@ -158,7 +158,7 @@ func TestNoMessageFollowsOneThatTheOutboxHasDropped(t *testing.T) {
 		must(t, err)
 		go func() {
 			for i := range byte(20) { // the first is in flight, the second waits, and the third is dropped
-				other.hub.post(keyspace.Message{Payload: []byte{i}}.Append(nil))
+				other.hub.addToOutbox(keyspace.Message{Payload: []byte{i}}.Append(nil))
 				park(t.Context(), nil, 300*time.Millisecond)
 			}
 		}()

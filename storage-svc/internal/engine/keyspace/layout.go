@@ -26,13 +26,13 @@ type layout struct {
 	desc  *catalog.Collection
 }
 
-// position appends the prefix that all heads with the given hash share.
-func (l layout) position(dst []byte, hash uint32) []byte {
+// appendHashPrefix appends the prefix that all heads with the given hash share.
+func (l layout) appendHashPrefix(dst []byte, hash uint32) []byte {
 	return binary.BigEndian.AppendUint32(mvcc.AppendHeader(dst, l.shard, l.desc.ID, mvcc.Heads), hash)
 }
 
-func (l layout) head(dst, key []byte) []byte {
-	return append(l.position(dst, keyspace.Hash(l.desc, key)), key...)
+func (l layout) appendHeadPrefix(dst, key []byte) []byte {
+	return append(l.appendHashPrefix(dst, keyspace.Hash(l.desc, key)), key...)
 }
 
 // keyOf splits the prefix of a head into hash and key.
@@ -44,24 +44,24 @@ func keyOf(prefix []byte) (hash uint32, key []byte, err error) {
 	return binary.BigEndian.Uint32(at), at[4:], nil
 }
 
-// heads returns iterator bounds (full keys) for the heads starting at a hash.
-func (l layout) heads(from uint32) (lower, upper []byte) {
-	return mvcc.AppendBare(nil, l.position(nil, from)), mvcc.AppendBare(nil, mvcc.AppendHeader(nil, l.shard, l.desc.ID, mvcc.Heads+1))
+// headBounds returns iterator bounds (full keys) for the heads starting at a hash.
+func (l layout) headBounds(from uint32) (lower, upper []byte) {
+	return mvcc.AppendBare(nil, l.appendHashPrefix(nil, from)), mvcc.AppendBare(nil, mvcc.AppendHeader(nil, l.shard, l.desc.ID, mvcc.Heads+1))
 }
 
-// all returns iterator bounds (full keys) for all heads and elements.
-func (l layout) all() (lower, upper []byte) {
-	lower, _ = l.heads(0)
+// allBounds returns iterator bounds (full keys) for all heads and elements.
+func (l layout) allBounds() (lower, upper []byte) {
+	lower, _ = l.headBounds(0)
 	return lower, mvcc.AppendBare(nil, mvcc.AppendHeader(nil, l.shard, l.desc.ID, mvcc.Elements+1))
 }
 
-// elements returns the prefix that all elements of a key share.
-func (l layout) elements(key string) []byte {
+// elementPrefix returns the prefix that all elements of a key share.
+func (l layout) elementPrefix(key string) []byte {
 	return append(binary.BigEndian.AppendUint32(mvcc.AppendHeader(nil, l.shard, l.desc.ID, mvcc.Elements), uint32(len(key))), key...)
 }
 
-// bounds returns iterator bounds (full keys) for everything that starts with prefix.
-func bounds(prefix []byte) (lower, upper []byte) {
+// prefixBounds returns iterator bounds (full keys) for everything that starts with prefix.
+func prefixBounds(prefix []byte) (lower, upper []byte) {
 	upper = bytes.Clone(prefix)
 	for upper[len(upper)-1] == 0xff {
 		upper = upper[:len(upper)-1]
@@ -98,14 +98,14 @@ func decodeHead(val []byte) (h head, err error) {
 	return h, err
 }
 
-// bulky reports whether an object is big enough to be stored as separate elements.
-func bulky(items object.Items) bool {
+// isLargeObject reports whether an object is big enough to be stored as separate elements.
+func isLargeObject(items object.Items) bool {
 	return items != nil && (items.Elements() > smallElements || items.Size() > smallBytes)
 }
 
-// measure returns the total size of the elements' names and values, plus each bytes per element. It
+// measureItems returns the total size of the elements' names and values, plus each bytes per element. It
 // stops once the total exceeds most.
-func measure(items object.Items, each int, most int64) (n int64) {
+func measureItems(items object.Items, each int, most int64) (n int64) {
 	for name, value := range items.Each {
 		if n += int64(each + len(name) + len(value)); n > most {
 			break
@@ -123,8 +123,8 @@ type journal struct {
 	vshard uint16
 }
 
-func (t *table) journal(s *slot) *journal {
-	return &journal{t, t.elements(s.key), keyspace.VShard(t.desc, []byte(s.key))}
+func (t *table) newJournal(s *slot) *journal {
+	return &journal{t, t.elementPrefix(s.key), keyspace.VShard(t.desc, []byte(s.key))}
 }
 
 func (j *journal) Set(name, value []byte) {
@@ -167,7 +167,7 @@ const fewElements = 1024
 // dropElements deletes the stored elements of a large object. It ignores the step's write limit,
 // because the removal of an expired key is never rolled back.
 func (t *table) dropElements(s *slot) {
-	if !s.is(large) {
+	if !s.hasFlag(large) {
 		return
 	}
 	s.flags &^= large
@@ -175,37 +175,37 @@ func (t *table) dropElements(s *slot) {
 		s.Items.Follow(nil)
 	}
 	st := t.st
-	if s.Items == nil || s.Items.Elements() > fewElements || s.repeated()+int64(s.Items.Size()) > st.memory.entryLimit()/32 {
-		st.host.DeleteRange(bounds(t.elements(s.key)))
+	if s.Items == nil || s.Items.Elements() > fewElements || s.repeatedKeyBytes()+int64(s.Items.Size()) > st.memory.entryLimit()/32 {
+		st.host.DeleteRange(prefixBounds(t.elementPrefix(s.key)))
 		return
 	}
-	j := t.journal(s)
+	j := t.newJournal(s)
 	for name := range s.Items.Each {
 		st.host.Delete(j.key(name))
 		t.spendWriting(int64(len(st.key)))
 	}
 }
 
-// repeated returns the total size of the copies of the key in an object's stored elements.
-func (s *slot) repeated() int64 { return int64(s.Items.Elements()) * int64(len(s.key)) }
+// repeatedKeyBytes returns the total size of the copies of the key in an object's stored elements.
+func (s *slot) repeatedKeyBytes() int64 { return int64(s.Items.Elements()) * int64(len(s.key)) }
 
 // staysPacked reports whether the elements of a packed object are too big for any step to write
 // separately.
 func (t *table) staysPacked(s *slot) bool {
-	return s.is(packed) && s.Items != nil && s.repeated() > t.st.memory.entryLimit()
+	return s.hasFlag(packed) && s.Items != nil && s.repeatedKeyBytes() > t.st.memory.entryLimit()
 }
 
-// write adds a modified slot to the log entry. No unit was charged for the elements of a packed
+// writeSlot adds a modified slot to the log entry. No unit was charged for the elements of a packed
 // object, so it is unpacked only if the step is still within its write limit.
-func (t *table) write(s *slot) {
+func (t *table) writeSlot(s *slot) {
 	switch st := t.st; {
-	case s.is(large):
-	case !bulky(s.Items):
-		if s.is(packed | metered) {
+	case s.hasFlag(large):
+	case !isLargeObject(s.Items):
+		if s.hasFlag(packed | metered) {
 			s.Items.Follow(nil)
 			s.flags &^= packed | metered
 		}
-	case !s.is(packed):
+	case !s.hasFlag(packed):
 		t.unpack(s)
 	case st.writing <= st.memory.entryLimit() && !t.staysPacked(s):
 		st.writing += t.unpack(s)
@@ -215,7 +215,7 @@ func (t *table) write(s *slot) {
 
 // unpack stores an object as separate elements and returns their size in bytes.
 func (t *table) unpack(s *slot) (n int64) {
-	j := t.journal(s)
+	j := t.newJournal(s)
 	for name, value := range s.Items.Each {
 		j.set(name, value)
 		n += int64(len(t.st.key) + len(t.st.val))
@@ -227,13 +227,13 @@ func (t *table) unpack(s *slot) (n int64) {
 
 func (t *table) writeHead(s *slot) {
 	st := t.st
-	st.key = append(t.position(st.key[:0], s.hash), s.key...)
+	st.key = append(t.appendHashPrefix(st.key[:0], s.hash), s.key...)
 	vshard := keyspace.VShard(t.desc, st.key[len(st.key)-len(s.key):])
-	if st.key = mvcc.AppendVersion(st.key, nil, 0); !s.is(present) {
+	if st.key = mvcc.AppendVersion(st.key, nil, 0); !s.hasFlag(present) {
 		st.host.Delete(st.key)
 		return
 	}
-	if st.val = mvcc.AppendValue(st.val[:0], vshard, nil); s.is(large) {
+	if st.val = mvcc.AppendValue(st.val[:0], vshard, nil); s.hasFlag(large) {
 		st.val = binary.AppendUvarint(append(st.val, largeMark), uint64(s.Items.Size()))
 		st.val = object.AppendHead(st.val, s.Kind(), s.Expires)
 	} else {

@@ -62,11 +62,11 @@ func (l *leader) Stop() { l.stop() }
 func (l *leader) Execute(ctx context.Context, r engine.Request) (*wire.ExecuteReply, error) {
 	switch op := r.Wire().Op.(type) {
 	case *plan.KeyspaceRun:
-		return l.run(ctx, r, op)
+		return l.runCommands(ctx, r, op)
 	case *plan.KeyspaceAwait:
-		return l.await(ctx, r, op)
+		return l.awaitKeys(ctx, r, op)
 	case *plan.Feed:
-		return l.feed(ctx, r, op)
+		return l.serveFeed(ctx, r, op)
 	case *plan.KeyspaceGet:
 		return l.get(ctx, r, op)
 	case *plan.KeyspaceScan:
@@ -74,14 +74,14 @@ func (l *leader) Execute(ctx context.Context, r engine.Request) (*wire.ExecuteRe
 	case *plan.KeyspaceLend:
 		return l.lend(ctx, r, op)
 	case *plan.KeyspaceStore:
-		return l.write(ctx, r, op)
+		return l.storeLockedKeys(ctx, r, op)
 	default:
 		return nil, dberr.New(dberr.FeatureNotSupported, "operation %T is not supported on keyspaces", op)
 	}
 }
 
-// respond returns a response that carries data, or err.
-func respond(r engine.Request, data []byte, err error) (*wire.ExecuteReply, error) {
+// newReply returns a response that carries data, or err.
+func newReply(r engine.Request, data []byte, err error) (*wire.ExecuteReply, error) {
 	if err != nil {
 		return nil, err
 	}
@@ -90,8 +90,8 @@ func respond(r engine.Request, data []byte, err error) (*wire.ExecuteReply, erro
 	return reply, nil
 }
 
-// run executes a batch of commands, and delivers the messages that they publish before it responds.
-func (l *leader) run(ctx context.Context, r engine.Request, op *plan.KeyspaceRun) (*wire.ExecuteReply, error) {
+// runCommands executes a batch of commands, and delivers the messages that they publish before it responds.
+func (l *leader) runCommands(ctx context.Context, r engine.Request, op *plan.KeyspaceRun) (*wire.ExecuteReply, error) {
 	if op.Writes {
 		r.UseIdempotencyKey()
 	}
@@ -100,10 +100,10 @@ func (l *leader) run(ctx context.Context, r engine.Request, op *plan.KeyspaceRun
 	if err = r.Confirm(ctx, err); publishes && err == nil {
 		l.store.Deliver(ctx)
 	}
-	return respond(r, answer, err)
+	return newReply(r, answer, err)
 }
 
-func (l *leader) await(ctx context.Context, r engine.Request, op *plan.KeyspaceAwait) (*wire.ExecuteReply, error) {
+func (l *leader) awaitKeys(ctx context.Context, r engine.Request, op *plan.KeyspaceAwait) (*wire.ExecuteReply, error) {
 	r.Park()
 	defer r.Unpark()
 	ready, err := l.store.Await(ctx, r.Collection(), op)
@@ -117,7 +117,7 @@ func (l *leader) await(ctx context.Context, r engine.Request, op *plan.KeyspaceA
 	return reply, nil
 }
 
-func (l *leader) feed(ctx context.Context, r engine.Request, op *plan.Feed) (*wire.ExecuteReply, error) {
+func (l *leader) serveFeed(ctx context.Context, r engine.Request, op *plan.Feed) (*wire.ExecuteReply, error) {
 	r.Park()
 	defer r.Unpark()
 	if op.Verb == plan.FeedPublish {
@@ -127,9 +127,9 @@ func (l *leader) feed(ctx context.Context, r engine.Request, op *plan.Feed) (*wi
 	}
 	messages, err := l.store.Feed(ctx, op)
 	if err == nil && (len(messages) > 0 || op.Verb == plan.FeedPublish) {
-		return respond(r, messages, nil)
+		return newReply(r, messages, nil)
 	}
-	return respond(r, nil, r.Confirm(ctx, err))
+	return newReply(r, nil, r.Confirm(ctx, err))
 }
 
 // confirmPublish comes before messages are published. It records the idempotency key, so that a retry
@@ -164,7 +164,7 @@ func (l *leader) get(ctx context.Context, r engine.Request, op *plan.KeyspaceGet
 	if err != nil {
 		err = r.Confirm(ctx, err)
 	}
-	return respond(r, nil, err)
+	return newReply(r, nil, err)
 }
 
 func (l *leader) scan(ctx context.Context, r engine.Request, op *plan.KeyspaceScan) (*wire.ExecuteReply, error) {
@@ -179,7 +179,7 @@ func (l *leader) scan(ctx context.Context, r engine.Request, op *plan.KeyspaceSc
 			err = ctx.Err()
 		}
 	}
-	return respond(r, nil, err)
+	return newReply(r, nil, err)
 }
 
 // requireTransaction refuses a request that locks or writes keys outside a transaction.
@@ -195,7 +195,7 @@ func (l *leader) requireLocks(r engine.Request, keys plan.Keys) {
 	at := layout{l.store.shard, r.Collection()}
 	heads := make([][]byte, len(keys))
 	for i, k := range keys {
-		heads[i] = at.head(nil, k.Key)
+		heads[i] = at.appendHeadPrefix(nil, k.Key)
 	}
 	if len(heads) > 0 {
 		r.RequireLocks(heads)
@@ -243,8 +243,8 @@ func (l *leader) readLocked(ctx context.Context, r engine.Request, op *plan.Keys
 	return err
 }
 
-// write stores new values for keys that the transaction has locked with lend.
-func (l *leader) write(ctx context.Context, r engine.Request, op *plan.KeyspaceStore) (*wire.ExecuteReply, error) {
+// storeLockedKeys stores new values for keys that the transaction has locked with lend.
+func (l *leader) storeLockedKeys(ctx context.Context, r engine.Request, op *plan.KeyspaceStore) (*wire.ExecuteReply, error) {
 	if err := requireTransaction(r); err != nil {
 		return nil, err
 	}

@@ -20,32 +20,32 @@ const (
 	maxBackgroundLoads = 2
 )
 
-// load creates a slot from a key's head. A missing key also gets a slot, because a command looks up
+// loadSlot creates a slot from a key's head. A missing key also gets a slot, because a command looks up
 // its key several times.
-func (t *table) load(hash uint32, key []byte) *slot {
-	val, err := t.st.host.Applied(mvcc.AppendVersion(nil, t.head(nil, key), 0))
+func (t *table) loadSlot(hash uint32, key []byte) *slot {
+	val, err := t.st.host.Applied(mvcc.AppendVersion(nil, t.appendHeadPrefix(nil, key), 0))
 	if val == nil && err == nil {
-		s := t.add(hash, key)
-		t.spend(t.updateSize(s))
+		s := t.addSlot(hash, key)
+		t.chargeStepMemory(t.updateSize(s))
 		t.scheduleCleanup(s)
 		return s
 	}
 	s := &slot{key: string(key), hash: hash, version: t.versionOf(hash)}
 	if err == nil {
-		err = t.fill(s, val)
+		err = t.fillSlot(s, val)
 	}
 	if err != nil {
 		t.fail(err)
 		return nil
 	}
-	s.flags |= s.census() // the key is already included in the counts
+	s.flags |= s.countFlags() // the key is already included in the counts
 	t.slots.add(s)
-	t.spend(t.updateSize(s))
+	t.chargeStepMemory(t.updateSize(s))
 	return s
 }
 
-// fill initializes an empty slot from the value of its head.
-func (l layout) fill(s *slot, val []byte) error {
+// fillSlot initializes an empty slot from the value of its head.
+func (l layout) fillSlot(s *slot, val []byte) error {
 	h, err := decodeHead(val)
 	brief := h.dump != nil && (h.kind == object.KindString || len(h.dump) <= smallBytes)
 	if err == nil && brief {
@@ -55,7 +55,7 @@ func (l layout) fill(s *slot, val []byte) error {
 	if err != nil {
 		return l.corruptKeyError(s.key, err)
 	}
-	if s.flags |= present; brief && !bulky(s.Items) {
+	if s.flags |= present; brief && !isLargeObject(s.Items) {
 		return nil
 	}
 	s.Object, s.kind = object.Object{Bytes: bytes.Clone(h.dump), Expires: h.expires}, h.kind
@@ -87,10 +87,10 @@ func (t *table) flushIfNeeded() error {
 
 // loadElements loads the elements of a cold slot.
 func (t *table) loadElements(s *slot) error {
-	if s.is(packed) {
+	if s.hasFlag(packed) {
 		items, err := t.decodeElements(s.key, s.Bytes)
 		if err == nil { // cap the charge, so that an object of any size can be read
-			t.spend(min(t.setElements(s, items), t.st.memory.volumeLimit()/2))
+			t.chargeStepMemory(min(t.setElements(s, items), t.st.memory.volumeLimit()/2))
 		}
 		return err
 	}
@@ -99,16 +99,16 @@ func (t *table) loadElements(s *slot) error {
 	}
 	items, err := t.readElements(t.ctx, t.st.host, s.key, s.kind)
 	if err == nil {
-		t.spend(t.setElements(s, items))
+		t.chargeStepMemory(t.setElements(s, items))
 	}
 	return err
 }
 
 func (t *table) setElements(s *slot, items object.Items) (grown int64) {
-	if s.is(packed) {
+	if s.hasFlag(packed) {
 		items.Follow(meter{t, len(s.key)})
 	} else {
-		items.Follow(t.journal(s))
+		items.Follow(t.newJournal(s))
 	}
 	s.Bytes, s.Items, s.flags = nil, items, s.flags&^(cold|huge)|used
 	return t.updateSize(s)
@@ -151,7 +151,7 @@ func (t *table) loadInBackground(s *slot) notYet {
 		st.mu.Lock()
 		defer st.mu.Unlock()
 		delete(t.loading, s)
-		if err == nil && s.is(cold) && s.version == version && t.slots.get(s.hash, []byte(s.key)) == s {
+		if err == nil && s.hasFlag(cold) && s.version == version && t.slots.get(s.hash, []byte(s.key)) == s {
 			t.setElements(s, items)
 		}
 	})
@@ -167,12 +167,12 @@ func (l layout) decodeElements(key string, dump []byte) (object.Items, error) {
 }
 
 func (l layout) readElements(ctx context.Context, host engine.Host, key string, kind object.Kind) (object.Items, error) {
-	prefix, items := l.elements(key), object.New(kind)
-	it, err := host.Iterate(bounds(prefix))
+	prefix, items := l.elementPrefix(key), object.New(kind)
+	it, err := host.Iterate(prefixBounds(prefix))
 	if err != nil {
 		return nil, err
 	}
-	err = each(it, func(at, val []byte) (bool, error) {
+	err = forEachEntry(it, func(at, val []byte) (bool, error) {
 		if err := mvcc.CheckValue(val); err != nil {
 			return false, err
 		}
@@ -190,9 +190,9 @@ func (l layout) readElements(ctx context.Context, host engine.Host, key string, 
 	return items, nil
 }
 
-// each calls f with each prefix and value of an iterator until f returns false, and then closes the
+// forEachEntry calls f with each prefix and value of an iterator until f returns false, and then closes the
 // iterator.
-func each(it *pebble.Iterator, f func(prefix, val []byte) (more bool, err error)) (err error) {
+func forEachEntry(it *pebble.Iterator, f func(prefix, val []byte) (more bool, err error)) (err error) {
 	defer func() { err = errors.Join(err, it.Close()) }()
 	for more := it.First(); more; more = more && it.Next() {
 		val, err := it.ValueAndErr()

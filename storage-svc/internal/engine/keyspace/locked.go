@@ -27,36 +27,36 @@ func (st *Store) FetchLocked(ctx context.Context, c *catalog.Collection, op *pla
 	return st.readKeys(ctx, c, op.Keys, propose, yield, func(t *table, key []byte, out *rows) {
 		s := t.lookup(key)
 		if s == nil && st.err == nil {
-			s = t.add(keyspace.Hash(c, key), key)
+			s = t.addSlot(keyspace.Hash(c, key), key)
 		}
 		if s == nil {
 			return
 		}
 		digest := uint64(0)
 		defer func() {
-			if _, waits := st.err.(notYet); st.err == nil || !waits && !s.is(large) { // otherwise the transaction has not read the key
-				t.lend(s, digest)
+			if _, waits := st.err.(notYet); st.err == nil || !waits && !s.hasFlag(large) { // otherwise the transaction has not read the key
+				t.markLent(s, digest)
 			}
 		}()
-		if s.is(lent) {
+		if s.hasFlag(lent) {
 			if _, err := t.reloadLent(s, true); err != nil {
 				t.fail(err)
 				return
 			}
 			t.takeBack(s)
 		}
-		if !s.is(packed) { // the transaction may have read a packed key before, so it must stay lent and cannot be loaded in the background
+		if !s.hasFlag(packed) { // the transaction may have read a packed key before, so it must stay lent and cannot be loaded in the background
 			t.Expect(key)
 		}
 		if t.recordRead(s) == nil {
 			return
 		}
-		size, err := t.lendable(s, left)
+		size, err := t.checkLendable(s, left)
 		if err != nil {
 			t.fail(err)
 			return
 		}
-		o := t.object(s)
+		o := t.loadObject(s)
 		if left -= size; st.err != nil {
 			return
 		}
@@ -69,20 +69,20 @@ func (st *Store) FetchLocked(ctx context.Context, c *catalog.Collection, op *pla
 	})
 }
 
-// lendable returns a close lower bound for the size of a key and its dump. It fails if that exceeds
+// checkLendable returns a close lower bound for the size of a key and its dump. It fails if that exceeds
 // left, or if the object cannot be packed.
-func (t *table) lendable(s *slot, left int64) (size int64, _ error) {
+func (t *table) checkLendable(s *slot, left int64) (size int64, _ error) {
 	st := t.st
-	if s.is(large) && t.object(s) == nil {
+	if s.hasFlag(large) && t.loadObject(s) == nil {
 		return 0, st.err
 	}
 	if size = int64(len(s.key) + len(s.Bytes)); s.Items != nil {
-		size += measure(s.Items, 2, min(left, st.memory.entryLimit()))
+		size += measureItems(s.Items, 2, min(left, st.memory.entryLimit()))
 	}
 	switch most := st.memory.entryLimit(); {
 	case size > left:
 		return 0, dberr.New(dberr.ProgramLimitExceeded, "the keys of keyspace %q exceed the transaction's size limit", t.desc.Name)
-	case !s.is(large):
+	case !s.hasFlag(large):
 	case max(size, int64(s.Items.Size())) > most:
 		return 0, dberr.New(dberr.ProgramLimitExceeded, "key %.100q of keyspace %q is larger than the %d MiB that a transaction can lock", s.key, t.desc.Name, most>>20).
 			WithHint("Use Redis commands for this key, such as DEL.")
@@ -98,16 +98,16 @@ func (t *table) lendable(s *slot, left int64) (size int64, _ error) {
 // pack stores a whole object in its head and returns the digest of the dump.
 func (t *table) pack(s *slot) uint64 {
 	st := t.st
-	if s.is(large) {
+	if s.hasFlag(large) {
 		t.dropElements(s)
 		s.flags |= packed
 		t.markChanged(s)
 	}
-	if s.is(dirty) {
+	if s.hasFlag(dirty) {
 		t.writeHead(s)
 		s.flags &^= dirty
 	}
-	if st.val = st.val[:0]; s.is(present) {
+	if st.val = st.val[:0]; s.hasFlag(present) {
 		st.val = s.Append(st.val)
 	}
 	return digestOf(st.val)
@@ -116,10 +116,10 @@ func (t *table) pack(s *slot) uint64 {
 // BeforeWrite must be called before a transaction writes keys, which must be lent. The keys then
 // count as changed for WATCH, whatever is written.
 func (st *Store) BeforeWrite(ctx context.Context, c *catalog.Collection, keys plan.Keys, propose Propose) error {
-	return st.step(ctx, c, propose, func(t *table) error {
+	return st.runStep(ctx, c, propose, func(t *table) error {
 		for _, k := range keys {
 			s := t.slots.get(keyspace.Hash(c, k.Key), k.Key)
-			if s == nil || !s.is(lent) {
+			if s == nil || !s.hasFlag(lent) {
 				return dberr.New(dberr.SerializationFailure, "could not serialize access: transaction lost its key locks in keyspace %q", c.Name)
 			}
 			t.lent[s] = 0
@@ -131,9 +131,9 @@ func (st *Store) BeforeWrite(ctx context.Context, c *catalog.Collection, keys pl
 // digestOf returns a hash of a dump that is never 0.
 func digestOf(dump []byte) uint64 { return xxhash.Sum64(dump) | 1 }
 
-// lend discards a slot's contents and marks it as lent. The key counts as changed unless it has the
+// markLent discards a slot's contents and marks it as lent. The key counts as changed unless it has the
 // same digest when it is reloaded.
-func (t *table) lend(s *slot, digest uint64) {
+func (t *table) markLent(s *slot, digest uint64) {
 	if s.Items != nil {
 		s.Items.Follow(nil)
 	}
@@ -149,7 +149,7 @@ func (t *table) reloadLent(s *slot, peek bool) (held bool, err error) {
 	if t.st.peeked {
 		return true, nil
 	}
-	st, prefix := t.st, t.head(nil, []byte(s.key))
+	st, prefix := t.st, t.appendHeadPrefix(nil, []byte(s.key))
 	held, pending := st.host.LockState(prefix)
 	if held && !peek {
 		return true, nil
@@ -162,7 +162,7 @@ func (t *table) reloadLent(s *slot, peek bool) (held bool, err error) {
 	val, err := st.host.Applied(mvcc.AppendVersion(nil, prefix, 0))
 	var dump []byte
 	if s.clear(); err == nil && val != nil {
-		if err = t.fill(s, val); err == nil {
+		if err = t.fillSlot(s, val); err == nil {
 			dump = mvcc.Version{Value: val}.Payload()
 		}
 	}
@@ -173,9 +173,9 @@ func (t *table) reloadLent(s *slot, peek bool) (held bool, err error) {
 		st.version++
 		s.version = st.version
 	}
-	t.unwritten = t.unwritten || s.is(cold)
-	t.recount(s)
-	if t.spend(t.updateSize(s)); !held {
+	t.unwritten = t.unwritten || s.hasFlag(cold)
+	t.updateKeyCounts(s)
+	if t.chargeStepMemory(t.updateSize(s)); !held {
 		t.takeBack(s)
 	}
 	return held, nil

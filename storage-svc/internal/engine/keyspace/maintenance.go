@@ -33,9 +33,9 @@ func (st *Store) RunMaintenance() {
 		keyspaces := st.host.Collections()
 		st.dropOthers(keyspaces)
 		for _, c := range keyspaces {
-			st.tend(c)
+			st.maintainKeyspace(c)
 		}
-		st.hub.expire(time.Now())
+		st.hub.expireFeeds(time.Now())
 		select {
 		case <-st.ctx.Done():
 		case <-time.After(clock.Until(tendEvery)):
@@ -48,19 +48,19 @@ func (st *Store) RunMaintenance() {
 // tendPortions is the maximum number of maintenance steps for one keyspace per round.
 const tendPortions = 64
 
-func (st *Store) tend(c *catalog.Collection) {
+func (st *Store) maintainKeyspace(c *catalog.Collection) {
 	for range tendPortions {
 		var more bool
-		err := st.step(st.ctx, c, st.host.Propose, func(t *table) (err error) {
+		err := st.runStep(st.ctx, c, st.host.Propose, func(t *table) (err error) {
 			evicts, recalls := st.evict(st.memory.softLimit()), t.reloadSomeLent()
 			for _, key := range slices.Collect(maps.Keys(t.recheck)) {
 				delete(t.recheck, key)
-				t.signal(key)
+				t.wakeWaitersForKey(key)
 			}
 			if len(t.lent) > 0 {
 				st.scheduleMaintenance()
 			}
-			more, err = t.expire()
+			more, err = t.deleteExpiredKeys()
 			more = more || evicts || recalls
 			return err
 		})

@@ -84,7 +84,7 @@ func (x *trial) act() {
 	case n < 70:
 		x.model.Time = x.clock.Add(x.rand.Int64N(1500))
 	case n < 75:
-		x.tightly(func() { x.store.tend(x.desc) })
+		x.tightly(func() { x.store.maintainKeyspace(x.desc) })
 	case n < 77:
 		x.end()
 		x.begin()
@@ -380,7 +380,7 @@ func (x *trial) finish() {
 // tendAll runs maintenance until the expiry wheel has nothing left to do.
 func (h *testHost) tendAll() {
 	for {
-		h.store.tend(h.desc)
+		h.store.maintainKeyspace(h.desc)
 		h.store.mu.Lock()
 		t := h.store.tables[h.desc.ID]
 		w, done := t.walk, t.wheel.horizon > uint32(h.Now()/1000) && len(t.wheel.due[t.wheel.next]) == 0
@@ -388,7 +388,7 @@ func (h *testHost) tendAll() {
 		if w != nil {
 			<-w.done
 		} else if done {
-			if h.store.tend(h.desc); len(h.store.wake) == 0 {
+			if h.store.maintainKeyspace(h.desc); len(h.store.wake) == 0 {
 				return
 			}
 			<-h.store.wake

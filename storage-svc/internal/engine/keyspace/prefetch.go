@@ -22,7 +22,7 @@ func (t *table) prefetch(commands []byte) (n int) {
 		hashes[count] = keyspace.Hash(t.desc, key[:min(len(key), 256)])
 	}
 	if count > 1 {
-		t.st.fetched += t.slots.fetch(hashes[:count])
+		t.st.fetched += t.slots.touchBuckets(hashes[:count])
 	}
 	return len(commands) - len(rest)
 }
@@ -47,9 +47,9 @@ func secondArgument(b []byte) (arg, rest []byte) {
 	return nil, nil
 }
 
-// fetch touches the memory that get would read. It returns a checksum so that the compiler does not
+// touchBuckets touches the memory that get would read. It returns a checksum so that the compiler does not
 // remove the reads.
-func (m *slots) fetch(hashes []uint32) (sum byte) {
+func (m *slots) touchBuckets(hashes []uint32) (sum byte) {
 	var found [prefetched]*slot
 	for i, hash := range hashes {
 		if b := m.bucket(hash); b != nil {

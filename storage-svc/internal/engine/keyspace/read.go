@@ -62,7 +62,7 @@ func (r *rows) addPiece(t *table, key, piece []byte, number int, mark int64) {
 // it. A key that it deleted gets a row only if always is set.
 func (r *rows) addOwn(t *table, own Own, key []byte, mark int64, bare, always bool) bool {
 	for _, l := range own {
-		v, ok := l.Get(t.head(nil, key))
+		v, ok := l.Get(t.appendHeadPrefix(nil, key))
 		if !ok {
 			continue
 		}
@@ -88,9 +88,9 @@ func (r *rows) addCommitted(t *table, key []byte, marked bool) {
 	if s == nil {
 		return
 	}
-	if s.is(huge) && !t.st.patient {
+	if s.hasFlag(huge) && !t.st.patient {
 		t.fail(t.loadInBackground(s))
-	} else if o := t.object(s); o != nil && (o.Expires == 0 || o.Expires >= t.Now()) {
+	} else if o := t.loadObject(s); o != nil && (o.Expires == 0 || o.Expires >= t.Now()) {
 		mark := s.version
 		if !marked {
 			mark = 0
@@ -110,7 +110,7 @@ func (st *Store) readKeys(ctx context.Context, c *catalog.Collection, keys plan.
 		var out rows
 		patient := wait != nil
 		wait = nil
-		err := st.step(ctx, c, propose, func(t *table) error {
+		err := st.runStep(ctx, c, propose, func(t *table) error {
 			st.patient = patient
 			for n := 0; len(keys) > 0 && n < scanKeys && st.volume < batchVolume && out.bytes < pieceBytes; n++ {
 				if read(t, keys[0].Key, &out); errors.As(st.err, &wait) {
@@ -149,7 +149,7 @@ func (st *Store) Get(ctx context.Context, c *catalog.Collection, keys plan.Keys,
 		return err
 	}
 	return st.readKeys(ctx, c, keys, propose, yield, func(t *table, key []byte, out *rows) {
-		if s := t.lookup(key); s != nil && s.is(lent) {
+		if s := t.lookup(key); s != nil && s.hasFlag(lent) {
 			if _, err := t.reloadLent(s, true); err != nil {
 				t.fail(err)
 				return
@@ -208,14 +208,14 @@ func (sc *Scan) Next(ctx context.Context, propose Propose) ([]*value.Batch, erro
 		sc.wait = nil
 	}
 	var out rows
-	err := sc.st.step(ctx, sc.desc, propose, func(t *table) error {
+	err := sc.st.runStep(ctx, sc.desc, propose, func(t *table) error {
 		t.st.patient = patient
-		return sc.portion(t, &out)
+		return sc.readPortion(t, &out)
 	})
 	return out.batches, err
 }
 
-func (sc *Scan) portion(t *table, out *rows) error {
+func (sc *Scan) readPortion(t *table, out *rows) error {
 	keys, end, err := t.list(uint32(sc.from), scanKeys)
 	if errors.As(err, &sc.wait) {
 		return nil
@@ -240,7 +240,7 @@ func (sc *Scan) portion(t *table, out *rows) error {
 		case out.addOwn(t, sc.own, key, 0, sc.bare, false):
 		case !sc.bare:
 			out.addCommitted(t, key, false)
-		case !t.expired(k):
+		case !t.deleteIfExpired(k):
 			out.addPiece(t, key, object.AppendHead(nil, k.kind, k.expires), 0, 0)
 		}
 		if errors.As(t.st.err, &sc.wait) {

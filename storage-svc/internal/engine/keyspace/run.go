@@ -38,19 +38,19 @@ func (st *Store) Run(ctx context.Context, c *catalog.Collection, op *plan.Keyspa
 		}
 	}()
 	for {
-		err := st.step(ctx, c, propose, b.run)
+		err := st.runStep(ctx, c, propose, b.run)
 		if err == nil {
 			return b.answer, nil
 		}
-		if err := b.await(ctx, st, c, err); err != nil {
+		if err := b.prepareRetry(ctx, st, c, err); err != nil {
 			return nil, err
 		}
 	}
 }
 
-// await prepares to retry after a failed step, waiting if necessary. It returns an error if the
+// prepareRetry prepares to retry after a failed step, waiting if necessary. It returns an error if the
 // batch has failed.
-func (b *batch) await(ctx context.Context, st *Store, c *catalog.Collection, err error) error {
+func (b *batch) prepareRetry(ctx context.Context, st *Store, c *catalog.Collection, err error) error {
 	switch e := err.(type) {
 	case *cut:
 		b.cut = e
@@ -170,16 +170,16 @@ func (b *batch) runSegment(t *table, i int, turn keyspace.Segment) (o keyspace.O
 				return o, &cut{i, o.Done, n, err}
 			}
 		}
-		if err = b.stop(c, &o, turn.Flags, n, err); err != nil {
+		if err = b.handleUnitFailure(c, &o, turn.Flags, n, err); err != nil {
 			return o, err
 		}
 	}
 	return o, nil
 }
 
-// stop converts the failure of a unit of n bytes to an outcome. It returns an error if the whole
+// handleUnitFailure converts the failure of a unit of n bytes to an outcome. It returns an error if the whole
 // step must fail.
-func (b *batch) stop(c *command.Call, o *keyspace.Outcome, flags keyspace.Flags, n int, err error) error {
+func (b *batch) handleUnitFailure(c *command.Call, o *keyspace.Outcome, flags keyspace.Flags, n int, err error) error {
 	var undone command.Undone
 	_, waits := err.(notYet)
 	switch waits = waits || err == errUndecided || err == command.ErrReplyTooLarge; {

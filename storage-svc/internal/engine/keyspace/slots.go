@@ -41,10 +41,10 @@ const (
 	countedExpiring
 )
 
-func (s *slot) is(f flags) bool { return s.flags&f != 0 }
+func (s *slot) hasFlag(f flags) bool { return s.flags&f != 0 }
 
 func (s *slot) kindOf() object.Kind {
-	if s.is(cold) {
+	if s.hasFlag(cold) {
 		return s.kind
 	}
 	return s.Kind()
@@ -52,8 +52,8 @@ func (s *slot) kindOf() object.Kind {
 
 const grain = 16
 
-// grains returns the memory of a slot, including its share of the buckets, in units of grain.
-func (s *slot) grains() uint32 {
+// sizeInGrains returns the memory of a slot, including its share of the buckets, in units of grain.
+func (s *slot) sizeInGrains() uint32 {
 	n := int(unsafe.Sizeof(*s)) + 2*grain + len(s.key) + cap(s.Bytes)
 	if s.Items != nil {
 		n += s.Items.Size()
@@ -74,16 +74,16 @@ const (
 	hashes      = 1 << 32
 )
 
-// shift returns the number of low hash bits that vary within one bucket, for a segment of n
+// bucketShift returns the number of low hash bits that vary within one bucket, for a segment of n
 // buckets.
-func shift(n int) int { return 32 - segmentBits - bits.TrailingZeros(uint(n)) }
+func bucketShift(n int) int { return 32 - segmentBits - bits.TrailingZeros(uint(n)) }
 
 func (m *slots) bucket(hash uint32) **slot {
 	b := m[hash>>(32-segmentBits)].buckets
 	if b == nil {
 		return nil
 	}
-	return &b[int(hash>>shift(len(b)))&(len(b)-1)]
+	return &b[int(hash>>bucketShift(len(b)))&(len(b)-1)]
 }
 
 func (m *slots) get(hash uint32, key []byte) *slot {
@@ -136,10 +136,10 @@ func (m *slots) resize(hash uint32, n int) {
 	}
 }
 
-// neighbours appends the slots of from's bucket whose hash is at least from, and returns the first
+// appendBucketSlots appends the slots of from's bucket whose hash is at least from, and returns the first
 // hash of the next bucket.
-func (m *slots) neighbours(dst []*slot, from uint32) (_ []*slot, end uint64) {
-	low := shift(max(1, len(m[from>>(32-segmentBits)].buckets)))
+func (m *slots) appendBucketSlots(dst []*slot, from uint32) (_ []*slot, end uint64) {
+	low := bucketShift(max(1, len(m[from>>(32-segmentBits)].buckets)))
 	if b := m.bucket(from); b != nil {
 		for s := *b; s != nil; s = s.next {
 			if s.hash >= from {

@@ -100,7 +100,7 @@ func TestOthersGoOnWhileTheWheelWaitsForTheDisk(t *testing.T) {
 		clear(tb.wheel.due) // the wheel has reached its horizon
 		h.store.mu.Unlock()
 		lift := h.stall()
-		go h.store.tend(h.desc)
+		go h.store.maintainKeyspace(h.desc)
 		h.expectAnswers()
 		lift()
 		h.tendAll()

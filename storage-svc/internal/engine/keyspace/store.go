@@ -89,11 +89,11 @@ func NewStore(ctx context.Context, shard uint32, home bool, host engine.Host, me
 	return st
 }
 
-// step runs f on a keyspace and proposes its changes. If it returns an error, nothing was changed.
-func (st *Store) step(ctx context.Context, c *catalog.Collection, propose Propose, f func(*table) error) error {
+// runStep runs f on a keyspace and proposes its changes. If it returns an error, nothing was changed.
+func (st *Store) runStep(ctx context.Context, c *catalog.Collection, propose Propose, f func(*table) error) error {
 	st.mu.Lock()
 	defer st.mu.Unlock()
-	t, err := st.begin(ctx, c)
+	t, err := st.beginStep(ctx, c)
 	if err != nil {
 		return err
 	}
@@ -108,15 +108,15 @@ func (st *Store) step(ctx context.Context, c *catalog.Collection, propose Propos
 		err = t.propose(propose)
 	}
 	if err != nil {
-		t.undo()
+		t.undoStep()
 	}
-	st.trim()
+	st.trimMemory()
 	ended = true
 	return err
 }
 
-// begin starts a step. The caller holds st.mu, which is released while waiting to open the table.
-func (st *Store) begin(ctx context.Context, c *catalog.Collection) (*table, error) {
+// beginStep starts a step. The caller holds st.mu, which is released while waiting to open the table.
+func (st *Store) beginStep(ctx context.Context, c *catalog.Collection) (*table, error) {
 	for st.ctx.Err() == nil {
 		st.stepState = stepState{request: ctx, dirty: st.dirty[:0], last: catalog.VShards - 1}
 		t, err := st.table(c)
@@ -137,10 +137,10 @@ func (st *Store) begin(ctx context.Context, c *catalog.Collection) (*table, erro
 func (st *Store) table(c *catalog.Collection) (*table, error) {
 	t := st.tables[c.ID]
 	if t == nil {
-		return st.open(c)
+		return st.openTable(c)
 	}
 	if c.Version > t.desc.Version {
-		t.describe(c)
+		t.setDescriptor(c)
 	}
 	return t, nil
 }
@@ -150,15 +150,15 @@ func (t *table) propose(propose Propose) error {
 	st := t.st
 	t.signalDirty()
 	for _, s := range st.dirty {
-		if s.is(dirty) {
-			t.write(s)
+		if s.hasFlag(dirty) {
+			t.writeSlot(s)
 		}
 	}
 	p := engine.Proposal{ReadUnapplied: st.inFlight(st.readVersion), AwaitApply: len(st.messages) > 0, Response: st.answer}
 	if version, messages := st.version, st.messages; len(st.dirty) > 0 || st.wrote || p.AwaitApply {
 		p.Applied = func() {
 			st.applied.Store(version)
-			st.hub.post(messages)
+			st.hub.addToOutbox(messages)
 		}
 	}
 	if err := propose(p); err != nil {
@@ -178,9 +178,9 @@ func (t *table) propose(propose Propose) error {
 // inFlight reports whether the change with the given version is proposed but not yet applied.
 func (st *Store) inFlight(version int64) bool { return min(version, st.proposed) > st.applied.Load() }
 
-// undo rolls back the step by discarding the slots that it modified. They are reloaded from
+// undoStep rolls back the step by discarding the slots that it modified. They are reloaded from
 // storage, which has the old values.
-func (t *table) undo() {
+func (t *table) undoStep() {
 	st := t.st
 	st.host.Discard()
 	if st.flushed {
@@ -188,7 +188,7 @@ func (t *table) undo() {
 	} else {
 		for _, s := range st.dirty {
 			s.flags &^= dirty
-			t.lend(s, 0)
+			t.markLent(s, 0)
 		}
 	}
 	clear(st.dirty)
@@ -198,8 +198,8 @@ func (t *table) undo() {
 // keepBuffer is the maximum size of a buffer that is kept for the next step.
 const keepBuffer = 1 << 20
 
-// trim releases memory at the end of a step.
-func (st *Store) trim() {
+// trimMemory releases memory at the end of a step.
+func (st *Store) trimMemory() {
 	if cap(st.key) > keepBuffer || cap(st.val) > keepBuffer || cap(st.dirty) > keepBuffer/8 {
 		st.key, st.val, st.dirty = nil, nil, nil
 	}

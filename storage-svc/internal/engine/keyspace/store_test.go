@@ -90,10 +90,10 @@ func TestWaitersAreWokenInLine(t *testing.T) {
 		synctest.Wait()
 		h.do("rpush l a")
 		expect("one element", 1)
-		h.store.tend(h.desc)
+		h.store.maintainKeyspace(h.desc)
 		expect("the first has not come", 2)
 		h.do("lpop l")
-		h.store.tend(h.desc)
+		h.store.maintainKeyspace(h.desc)
 		if synctest.Wait(); len(woken) > 0 {
 			t.Fatal("a waiter was woken although no data is available")
 		}
@@ -124,7 +124,7 @@ func TestAFeedHasWhatIsAppliedUntilItIsTaken(t *testing.T) {
 		h.apply(-1)
 		h.store.Deliver(t.Context())
 	}
-	h.store.hub.expire(time.Now().Add(2 * feedLife))
+	h.store.hub.expireFeeds(time.Now().Add(2 * feedLife))
 	if _, err := feed(plan.Feed{Verb: plan.FeedTake}); dberr.CodeOf(err) != dberr.UndefinedObject {
 		t.Errorf("a feed that nobody has asked for answers %v", err)
 	}

@@ -36,14 +36,14 @@ func (t *table) list(from uint32, count int) (keys []listed, end uint64, err err
 	var near []*slot
 	at := uint64(from)
 	for seen := 0; at < end && seen < count; {
-		near, at = t.slots.neighbours(near[:0], uint32(at))
+		near, at = t.slots.appendBucketSlots(near[:0], uint32(at))
 		for _, s := range near {
-			if s.is(lent) {
+			if s.hasFlag(lent) {
 				if _, err := t.reloadLent(s, true); err != nil {
 					return nil, 0, err
 				}
 			}
-			if s.is(present) {
+			if s.hasFlag(present) {
 				keys, seen = append(keys, listed{s.hash, s.key, s.kindOf(), s.Expires}), seen+1
 			}
 		}
@@ -57,12 +57,12 @@ func (t *table) listStored(from uint32, count int) (keys []listed, end uint64, e
 	if err := t.flushIfNeeded(); err != nil {
 		return nil, 0, err
 	}
-	it, err := t.st.host.Iterate(t.heads(from))
+	it, err := t.st.host.Iterate(t.headBounds(from))
 	if err != nil {
 		return nil, 0, err
 	}
 	end, last := hashes, from
-	err = each(it, func(prefix, val []byte) (bool, error) {
+	err = forEachEntry(it, func(prefix, val []byte) (bool, error) {
 		hash, key, err := keyOf(prefix)
 		if count--; err != nil || count < 0 && hash != last {
 			end = uint64(hash)
@@ -78,8 +78,8 @@ func (t *table) listStored(from uint32, count int) (keys []listed, end uint64, e
 	return keys, end, err
 }
 
-// expired reports whether a listed key has expired, and deletes it if so.
-func (t *table) expired(k listed) bool {
+// deleteIfExpired reports whether a listed key has expired, and deletes it if so.
+func (t *table) deleteIfExpired(k listed) bool {
 	if k.expires == 0 || k.expires >= t.Now() {
 		return false
 	}
@@ -99,7 +99,7 @@ func (t *table) Scan(cursor uint32, count int, visit func(key []byte, k object.K
 			t.fail(err)
 		}
 		for _, k := range keys {
-			if !t.expired(k) {
+			if !t.deleteIfExpired(k) {
 				key = append(key[:0], k.key...)
 				visit(key, k.kind)
 			}
@@ -133,13 +133,13 @@ func (t *table) peekAll() bool {
 	for again := false; !t.st.peeked; again = true {
 		same := again
 		for s := range t.lent {
-			was, kind, expires := s.is(present), s.kindOf(), s.Expires
+			was, kind, expires := s.hasFlag(present), s.kindOf(), s.Expires
 			held, err := t.reloadLent(s, true)
 			if err != nil {
 				t.fail(err)
 				return false
 			}
-			same = same && held && was == s.is(present) && kind == s.kindOf() && expires == s.Expires
+			same = same && held && was == s.hasFlag(present) && kind == s.kindOf() && expires == s.Expires
 		}
 		t.st.peeked = same
 	}
@@ -164,8 +164,8 @@ func (t *table) Flush() {
 	clear(st.dirty)
 	st.dirty, st.wrote, st.flushed = st.dirty[:0], true, true
 	st.host.Discard()
-	st.host.DeleteRange(t.all())
-	t.empty()
+	st.host.DeleteRange(t.allBounds())
+	t.discardSlots()
 	t.whole, t.warming, t.counted = true, false, true
 	t.wakeAll()
 }

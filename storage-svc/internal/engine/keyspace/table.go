@@ -45,19 +45,19 @@ type table struct {
 	recheck    map[string]struct{} // keys for which a blocked client was woken
 }
 
-func (t *table) describe(c *catalog.Collection) {
+func (t *table) setDescriptor(c *catalog.Collection) {
 	t.desc = c
 	t.events, _ = keyspace.ParseEvents(c.Events)
 }
 
-// empty discards all slots.
-func (t *table) empty() {
+// discardSlots discards all slots.
+func (t *table) discardSlots() {
 	st := t.st
 	if t.walk != nil {
 		t.walk.cancel()
 	}
 	t.growWheel(-t.wheel.bytes)
-	t.account(-t.bytes)
+	t.accountBytes(-t.bytes)
 	st.version++
 	t.slots, t.last, t.traces, t.walk, t.floor = slots{}, nil, nil, nil, st.version
 	t.keys, t.expiring, t.wheel = 0, 0, newWheel(st.host.Now())
@@ -67,31 +67,31 @@ func (t *table) empty() {
 // drop discards the table. The next step opens a new one.
 func (t *table) drop() {
 	t.cancel()
-	t.empty()
+	t.discardSlots()
 	t.wakeAll()
 	if t.st.tables[t.desc.ID] == t {
 		delete(t.st.tables, t.desc.ID)
 	}
 }
 
-func (t *table) account(bytes int64) {
+func (t *table) accountBytes(bytes int64) {
 	t.bytes += bytes
 	t.st.memory.used.Add(bytes)
 }
 
 // updateSize updates the accounted memory of a slot.
 func (t *table) updateSize(s *slot) (grown int64) {
-	size := s.grains()
+	size := s.sizeInGrains()
 	if grown = (int64(size) - int64(s.size)) * grain; grown != 0 {
-		t.account(grown)
+		t.accountBytes(grown)
 		s.size = size
 	}
 	return grown
 }
 
-// census returns the flags that say which key counts should include the slot.
-func (s *slot) census() (f flags) {
-	if s.is(present) {
+// countFlags returns the flags that say which key counts should include the slot.
+func (s *slot) countFlags() (f flags) {
+	if s.hasFlag(present) {
 		if f = counted; s.Expires != 0 {
 			f |= countedExpiring
 		}
@@ -99,8 +99,8 @@ func (s *slot) census() (f flags) {
 	return f
 }
 
-// recount updates the key counts after a slot has changed.
-func (t *table) recount(s *slot) {
+// updateKeyCounts updates the key counts after a slot has changed.
+func (t *table) updateKeyCounts(s *slot) {
 	add := func(f flags, n int64) {
 		if f&counted != 0 {
 			t.keys += n
@@ -110,15 +110,15 @@ func (t *table) recount(s *slot) {
 		}
 	}
 	add(s.flags, -1)
-	s.flags = s.flags&^(counted|countedExpiring) | s.census()
+	s.flags = s.flags&^(counted|countedExpiring) | s.countFlags()
 	add(s.flags, 1)
 }
 
 // versionOf returns the version of a key that has no slot.
 func (t *table) versionOf(hash uint32) int64 { return max(t.floor, t.gone[hash%uint32(len(t.gone))]) }
 
-// add creates a slot for a key that does not exist.
-func (t *table) add(hash uint32, key []byte) *slot {
+// addSlot creates a slot for a key that does not exist.
+func (t *table) addSlot(hash uint32, key []byte) *slot {
 	s := &slot{key: string(key), hash: hash, version: t.versionOf(hash)}
 	t.slots.add(s)
 	t.last = s
@@ -140,7 +140,7 @@ func (t *table) fail(err error) {
 // unit has failed.
 func (t *table) find(key []byte) *slot {
 	s := t.lookup(key)
-	if s != nil && s.is(lent) {
+	if s != nil && s.hasFlag(lent) {
 		if held, err := t.reloadLent(s, false); err != nil {
 			t.fail(err)
 		} else if held {
@@ -163,7 +163,7 @@ func (t *table) lookup(key []byte) *slot {
 	hash := keyspace.Hash(t.desc, key)
 	s := t.slots.get(hash, key)
 	if s == nil && !t.whole && st.err == nil {
-		s = t.load(hash, key)
+		s = t.loadSlot(hash, key)
 	}
 	t.last = s
 	return s
@@ -176,7 +176,7 @@ func (t *table) recordRead(s *slot) *slot {
 	if st.readVersion = max(st.readVersion, t.floor); s == nil || st.err != nil {
 		return nil
 	}
-	if s.is(present) && s.Expires != 0 && s.Expires < t.Now() && !s.is(lent) {
+	if s.hasFlag(present) && s.Expires != 0 && s.Expires < t.Now() && !s.hasFlag(lent) {
 		changes := st.changes
 		t.remove(s)
 		t.Notify(keyspace.ExpiredEvents, "expired", []byte(s.key))
@@ -205,28 +205,28 @@ func (t *table) markChanged(s *slot) {
 	st.version++
 	st.changes++
 	s.version = st.version
-	t.recount(s)
+	t.updateKeyCounts(s)
 	grown := t.updateSize(s)
-	if t.staysPacked(s) && measure(s.Items, 2, st.memory.entryLimit()) > st.memory.entryLimit() {
+	if t.staysPacked(s) && measureItems(s.Items, 2, st.memory.entryLimit()) > st.memory.entryLimit() {
 		t.fail(errVolume)
 	}
-	if s.is(dirty) && s.is(packed|metered) { // its meter counts the bytes to be written
-		t.spend(grown)
+	if s.hasFlag(dirty) && s.hasFlag(packed|metered) { // its meter counts the bytes to be written
+		t.chargeStepMemory(grown)
 		return
 	}
 	size := int64(s.size) * grain
-	if !s.is(dirty) {
+	if !s.hasFlag(dirty) {
 		st.dirty = append(st.dirty, s)
-		if s.is(packed) { // cap the charge, so that an object of any size can be modified
+		if s.hasFlag(packed) { // cap the charge, so that an object of any size can be modified
 			grown = min(size, st.memory.entryLimit()/2)
-		} else if !s.is(large) { // the whole object is written
+		} else if !s.hasFlag(large) { // the whole object is written
 			grown = size
 		}
 	}
 	s.flags |= dirty | modified | used
 	t.spendWriting(grown)
-	if !s.is(large|packed) && bulky(s.Items) {
-		t.spendWriting(measure(s.Items, len(s.key), st.memory.entryLimit()) - size)
+	if !s.hasFlag(large|packed) && isLargeObject(s.Items) {
+		t.spendWriting(measureItems(s.Items, len(s.key), st.memory.entryLimit()) - size)
 		s.Items.Follow(meter{t, len(s.key)})
 		s.flags |= metered
 	}
@@ -234,8 +234,8 @@ func (t *table) markChanged(s *slot) {
 
 var errVolume = command.Undone("OOM the command needs more memory than the shard has for keys, so nothing was done: raise --kv-memory")
 
-// spend accounts for memory that cannot be released before the step ends.
-func (t *table) spend(bytes int64) {
+// chargeStepMemory accounts for memory that cannot be released before the step ends.
+func (t *table) chargeStepMemory(bytes int64) {
 	st := t.st
 	if st.volume += max(bytes, 0); st.volume > st.memory.volumeLimit() {
 		t.fail(errVolume)
@@ -249,17 +249,17 @@ func (t *table) spendWriting(bytes int64) bool {
 	if st.writing += max(bytes, 0); st.writing > st.memory.entryLimit() {
 		t.fail(errVolume)
 	}
-	t.spend(bytes)
+	t.chargeStepMemory(bytes)
 	return st.writing <= st.memory.entryLimit()
 }
 
 // scheduleCleanup schedules the cleanup or expiry of a modified slot.
 func (t *table) scheduleCleanup(s *slot) {
 	switch {
-	case s.is(lent):
-	case !s.is(present):
+	case s.hasFlag(lent):
+	case !s.hasFlag(present):
 		t.traces = append(t.traces, s)
 	case s.Expires != 0:
-		t.schedule(s)
+		t.scheduleExpiry(s)
 	}
 }

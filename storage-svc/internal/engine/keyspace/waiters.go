@@ -40,10 +40,10 @@ func (st *Store) Await(ctx context.Context, c *catalog.Collection, op *plan.Keys
 	slices.Sort(w.keys)
 	w.keys = slices.Compact(w.keys)
 	var in *table
-	err = st.step(ctx, c, st.host.Propose, func(t *table) error {
-		if !slices.ContainsFunc(w.keys, func(key string) bool { return t.ready(w, key) > 0 }) {
+	err = st.runStep(ctx, c, st.host.Propose, func(t *table) error {
+		if !slices.ContainsFunc(w.keys, func(key string) bool { return t.countServable(w, key) > 0 }) {
 			in = t
-			t.enter(w)
+			t.addWaiter(w)
 		}
 		return nil
 	})
@@ -53,7 +53,7 @@ func (st *Store) Await(ctx context.Context, c *catalog.Collection, op *plan.Keys
 	defer func() {
 		st.mu.Lock()
 		defer st.mu.Unlock()
-		in.leave(w)
+		in.removeWaiter(w)
 	}()
 	if err != nil {
 		return false, err
@@ -84,8 +84,8 @@ func park(ctx context.Context, event <-chan struct{}, most time.Duration) (happe
 	}
 }
 
-// ready returns the number of commands like w's that the key could serve now.
-func (t *table) ready(w *waiter, key string) (n int) {
+// countServable returns the number of commands like w's that the key could serve now.
+func (t *table) countServable(w *waiter, key string) (n int) {
 	st := t.st
 	st.err = nil
 	if t.Expect([]byte(key)); st.err == nil {
@@ -98,7 +98,7 @@ func (t *table) ready(w *waiter, key string) (n int) {
 	return n
 }
 
-func (t *table) enter(w *waiter) {
+func (t *table) addWaiter(w *waiter) {
 	for _, key := range w.keys {
 		l := t.waitQueues[key]
 		if l == nil {
@@ -110,7 +110,7 @@ func (t *table) enter(w *waiter) {
 	}
 }
 
-func (t *table) leave(w *waiter) {
+func (t *table) removeWaiter(w *waiter) {
 	for _, key := range w.keys {
 		l := t.waitQueues[key]
 		if l == nil {
@@ -123,26 +123,26 @@ func (t *table) leave(w *waiter) {
 	w.keys = nil
 }
 
-func (t *table) wake(w *waiter) {
-	t.leave(w)
+func (t *table) wakeWaiter(w *waiter) {
+	t.removeWaiter(w)
 	close(w.woken)
 }
 
-// signal wakes as many waiters as the key can serve. The remaining waiters are checked again
+// wakeWaitersForKey wakes as many waiters as the key can serve. The remaining waiters are checked again
 // shortly afterwards, because a woken client may never retry.
-func (t *table) signal(key string) {
+func (t *table) wakeWaitersForKey(key string) {
 	l := t.waitQueues[key]
 	if l == nil {
 		return
 	}
 	var woken []*waiter
 	for _, w := range *l {
-		if t.ready(w, key) > len(woken) {
+		if t.countServable(w, key) > len(woken) {
 			woken = append(woken, w)
 		}
 	}
 	for _, w := range woken {
-		t.wake(w)
+		t.wakeWaiter(w)
 	}
 	if len(woken) > 0 && t.waitQueues[key] != nil {
 		t.recheck[key] = struct{}{}
@@ -153,8 +153,8 @@ func (t *table) signal(key string) {
 // signalDirty signals the keys that the step has modified.
 func (t *table) signalDirty() {
 	for i := 0; i < len(t.st.dirty) && len(t.waitQueues) > 0; i++ {
-		if s := t.st.dirty[i]; !s.is(lent) { // a lent key is signaled when it is reloaded
-			t.signal(s.key)
+		if s := t.st.dirty[i]; !s.hasFlag(lent) { // a lent key is signaled when it is reloaded
+			t.wakeWaitersForKey(s.key)
 		}
 	}
 }
@@ -162,7 +162,7 @@ func (t *table) signalDirty() {
 func (t *table) wakeAll() {
 	for _, l := range t.waitQueues {
 		for len(*l) > 0 {
-			t.wake((*l)[0])
+			t.wakeWaiter((*l)[0])
 		}
 	}
 }

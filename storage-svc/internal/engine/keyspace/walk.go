@@ -20,17 +20,17 @@ type walk struct {
 	err    error
 }
 
-// open creates the table for a keyspace.
-func (st *Store) open(c *catalog.Collection) (*table, error) {
+// openTable creates the table for a keyspace.
+func (st *Store) openTable(c *catalog.Collection) (*table, error) {
 	locked := st.host.LockedPrefixes(c.ID, mvcc.Heads) // read before the snapshot, so that it includes every key that commits later
 	t := &table{st: st, layout: layout{shard: st.shard}, warming: true, waitQueues: map[string]*waitQueue{}, recheck: map[string]struct{}{}}
-	t.describe(c)
+	t.setDescriptor(c)
 	it, err := t.snapshotHeads()
 	if err != nil {
 		return nil, err
 	}
 	t.ctx, t.cancel = context.WithCancel(st.ctx)
-	t.empty()
+	t.discardSlots()
 	for _, prefix := range locked {
 		if err := t.addLockedSlot(it, prefix); err != nil {
 			t.drop()
@@ -51,7 +51,7 @@ func (t *table) snapshotHeads() (*pebble.Iterator, error) {
 	if err := st.writeBehind(); err != nil {
 		return nil, err
 	}
-	return st.host.Iterate(t.heads(0))
+	return st.host.Iterate(t.headBounds(0))
 }
 
 // addLockedSlot creates a lent slot for a locked key. The slot is marked as counted if the first walk will
@@ -61,18 +61,18 @@ func (t *table) addLockedSlot(it *pebble.Iterator, prefix []byte) error {
 	if err != nil {
 		return err
 	}
-	s := t.add(hash, key)
+	s := t.addSlot(hash, key)
 	if at := mvcc.AppendVersion(nil, prefix, 0); it.SeekGE(at) && bytes.Equal(it.Key(), at) {
 		val, err := it.ValueAndErr()
 		if err == nil {
-			err = t.fill(s, val)
+			err = t.fillSlot(s, val)
 		}
 		if err != nil {
 			return err
 		}
-		s.flags |= s.census()
+		s.flags |= s.countFlags()
 	}
-	t.lend(s, 0)
+	t.markLent(s, 0)
 	return it.Error()
 }
 
@@ -91,7 +91,7 @@ func (t *table) beginWalk(it *pebble.Iterator, first bool) {
 		var found []*slot
 		var keys, expiring int64
 		size, warming := 0, first
-		err := each(it, func(prefix, val []byte) (more bool, _ error) {
+		err := forEachEntry(it, func(prefix, val []byte) (more bool, _ error) {
 			s, err := at.slotFromHead(prefix, val, warming)
 			if err != nil {
 				return false, err
@@ -120,7 +120,7 @@ func (l layout) slotFromHead(prefix, val []byte, all bool) (*slot, error) {
 	}
 	if all {
 		s := &slot{key: string(key), hash: hash}
-		if l.fill(s, val) != nil {
+		if l.fillSlot(s, val) != nil {
 			s.clear()
 		}
 		return s, nil
@@ -143,11 +143,11 @@ func (t *table) takeFound(ctx context.Context, found []*slot) bool {
 	}
 	for _, s := range found {
 		if s.Expires != 0 {
-			t.schedule(s)
+			t.scheduleExpiry(s)
 		}
-		t.warming = t.warming && s.is(present) && t.st.memory.used.Load() < t.st.memory.softLimit()
+		t.warming = t.warming && s.hasFlag(present) && t.st.memory.used.Load() < t.st.memory.softLimit()
 		if t.warming && t.slots.get(s.hash, []byte(s.key)) == nil {
-			s.version, s.flags = t.versionOf(s.hash), s.flags|s.census()
+			s.version, s.flags = t.versionOf(s.hash), s.flags|s.countFlags()
 			t.slots.add(s)
 			t.updateSize(s)
 		}

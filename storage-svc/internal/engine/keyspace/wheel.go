@@ -27,8 +27,8 @@ func newWheel(now int64) wheel {
 
 func wheelBytes(key string) int64 { return int64(len(key)) + 2*grain }
 
-// schedule adds a key with an expiry time to the wheel.
-func (t *table) schedule(s *slot) {
+// scheduleExpiry adds a key with an expiry time to the wheel.
+func (t *table) scheduleExpiry(s *slot) {
 	w := &t.wheel
 	second := max(w.next, uint32(min(s.Expires/1000+1, never)))
 	if second >= w.horizon || s.due != 0 && s.due <= second {
@@ -44,7 +44,7 @@ func (t *table) schedule(s *slot) {
 func (t *table) growWheel(bytes int64) {
 	t.wheel.bytes += bytes
 	t.st.memory.wheels.Add(bytes)
-	t.account(bytes)
+	t.accountBytes(bytes)
 }
 
 // cutWheel shrinks the wheel to the given size by moving the horizon closer. It always keeps the
@@ -70,8 +70,8 @@ func (t *table) cutWheel(bytes int64) {
 // expirePortion is the number of keys that one expiry step examines.
 const expirePortion = 1000
 
-// expire deletes expired keys and reports whether more are due.
-func (t *table) expire() (more bool, err error) {
+// deleteExpiredKeys deletes expired keys and reports whether more are due.
+func (t *table) deleteExpiredKeys() (more bool, err error) {
 	st, w := t.st, &t.wheel
 	now := uint32(t.Now() / 1000)
 	if len(w.due) == 0 {
@@ -97,8 +97,8 @@ func (t *table) expire() (more bool, err error) {
 		// next used.
 		s := t.recordRead(t.lookup([]byte(key)))
 		if st.err = nil; s != nil && s.due <= second {
-			if s.due = 0; s.is(present) && !s.is(lent) && s.Expires != 0 {
-				t.schedule(s)
+			if s.due = 0; s.hasFlag(present) && !s.hasFlag(lent) && s.Expires != 0 {
+				t.scheduleExpiry(s)
 			}
 		}
 	}
