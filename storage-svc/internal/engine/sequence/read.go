@@ -35,6 +35,6 @@ func (r *read) Next(_ context.Context, s engine.Shard) (*value.Batch, error) {
 		last = r.start
 	}
 	b := value.NewBatch([]value.Type{int8, value.Of(value.Bool), int8, int8}, 1)
-	b.AppendRow([]value.Value{number(last), value.NewBool(at.Called), number(int64(at.Epoch)), number(int64(at.Stamp))})
+	b.AppendRow([]value.Value{int8Value(last), value.NewBool(at.Called), int8Value(int64(at.Epoch)), int8Value(int64(at.Stamp))})
 	return b, nil
 }

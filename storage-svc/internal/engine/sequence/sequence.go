@@ -43,13 +43,13 @@ func (t *table) Writer(op plan.Op, shard uint32, c *expr.Ctx, now int64) (engine
 
 func (t *table) Query(op plan.Op, shard uint32, now int64) (engine.Query, error) {
 	if _, ok := op.(*plan.ReadSequence); ok {
-		return &read{key: [1][]byte{t.key(shard)}, start: t.Desc().Sequence.Start}, nil
+		return &read{key: [1][]byte{t.statePrefix(shard)}, start: t.Desc().Sequence.Start}, nil
 	}
 	return t.Table.Query(op, shard, now)
 }
 
-// key returns the prefix at which the sequence's state is stored.
-func (t *table) key(shard uint32) []byte {
+// statePrefix returns the prefix at which the sequence's state is stored.
+func (t *table) statePrefix(shard uint32) []byte {
 	return mvcc.AppendRow(nil, shard, t.Desc().ID, nil)
 }
 
@@ -67,4 +67,4 @@ func stateOf(v mvcc.Version) (sequence.State, error) {
 
 var int8 = value.Of(value.Int8)
 
-func number(n int64) value.Value { return value.NewInt(value.Int8, n) }
+func int8Value(n int64) value.Value { return value.NewInt(value.Int8, n) }

@@ -23,18 +23,18 @@ func (w *writer) Result() *engine.Result { return &w.result }
 func (w *writer) Do(tx engine.Tx, _ int) error {
 	switch op := w.op.(type) {
 	case *plan.DrawValues:
-		return w.draw(tx, op)
+		return w.allocateValues(tx, op)
 	case *plan.SetSequence:
-		return w.set(tx, op)
+		return w.setSequence(tx, op)
 	case *plan.ReturnValues:
 		return w.giveBack(tx, op)
 	}
 	return dberr.New(dberr.Internal, "operation %T is not a write", w.op)
 }
 
-// move replaces a sequence's state with the result of change.
-func (w *writer) move(tx engine.Tx, change func(s sequence.State) sequence.State) error {
-	prefix := w.table.key(w.shard)
+// updateState replaces a sequence's state with the result of change.
+func (w *writer) updateState(tx engine.Tx, change func(s sequence.State) sequence.State) error {
+	prefix := w.table.statePrefix(w.shard)
 	if err := tx.Lock(prefix, plan.ForUpdate); err != nil {
 		return err
 	}
@@ -56,17 +56,17 @@ func (w *writer) move(tx engine.Tx, change func(s sequence.State) sequence.State
 	return nil
 }
 
-func (w *writer) draw(tx engine.Tx, op *plan.DrawValues) error {
-	return w.move(tx, func(s sequence.State) sequence.State {
+func (w *writer) allocateValues(tx engine.Tx, op *plan.DrawValues) error {
+	return w.updateState(tx, func(s sequence.State) sequence.State {
 		s, r := s.Allocate(w.table.Desc().Sequence, op.Count)
 		w.result.Rows = value.NewBatch([]value.Type{int8, int8, int8, int8, int8}, 1)
-		w.result.Rows.AppendRow([]value.Value{number(r.First), number(r.Step), number(r.Count), number(int64(r.Epoch)), number(int64(r.Stamp))})
+		w.result.Rows.AppendRow([]value.Value{int8Value(r.First), int8Value(r.Step), int8Value(r.Count), int8Value(int64(r.Epoch)), int8Value(int64(r.Stamp))})
 		return s
 	})
 }
 
-func (w *writer) set(tx engine.Tx, op *plan.SetSequence) error {
-	return w.move(tx, func(s sequence.State) sequence.State {
+func (w *writer) setSequence(tx engine.Tx, op *plan.SetSequence) error {
+	return w.updateState(tx, func(s sequence.State) sequence.State {
 		if op.Keep {
 			return s.Alter(w.table.Desc().Sequence)
 		}
@@ -75,5 +75,5 @@ func (w *writer) set(tx engine.Tx, op *plan.SetSequence) error {
 }
 
 func (w *writer) giveBack(tx engine.Tx, op *plan.ReturnValues) error {
-	return w.move(tx, func(s sequence.State) sequence.State { return s.ReturnUnused(op.Unused) })
+	return w.updateState(tx, func(s sequence.State) sequence.State { return s.ReturnUnused(op.Unused) })
 }
