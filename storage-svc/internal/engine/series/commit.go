@@ -19,7 +19,7 @@ func (c *collection) commit(ctx context.Context, r engine.Request, writes []engi
 	if inTransaction(r) {
 		return r.WriteWith(ctx, &statement{writes, result})
 	}
-	p := c.proposal(writes)
+	p := c.newProposal(writes)
 	p.Affected, p.Rows = result.Affected, result.Rows
 	r.UseIdempotencyKey()
 	if err := r.Confirm(ctx, r.Propose(p)); err != nil {

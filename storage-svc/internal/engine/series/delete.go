@@ -62,9 +62,9 @@ func (c *collection) checkMarkers(view *mvcc.View, desc *catalog.Collection) err
 	return dberr.New(dberr.Overloaded, "shard %d has %d deletes from %q waiting to be applied", c.layout.Shard, count, desc.Name)
 }
 
-// expire drops the slices that end at or before a time, and the series that have rows only in
+// dropExpiredSlices drops the slices that end at or before a time, and the series that have rows only in
 // those slices. It is safe to repeat, so it uses no idempotency key.
-func (c *collection) expire(ctx context.Context, r engine.Request, before int64) (*wire.ExecuteReply, error) {
+func (c *collection) dropExpiredSlices(ctx context.Context, r engine.Request, before int64) (*wire.ExecuteReply, error) {
 	if inTransaction(r) {
 		return nil, dberr.New(dberr.FeatureNotSupported, "expiring time slices is not supported in a transaction")
 	}
@@ -103,7 +103,7 @@ func (c *collection) dropSlices(ctx context.Context, r engine.Request, firstKept
 	if empty {
 		return nil
 	}
-	p := c.proposal(writes) // Both spans are deleted, because maintenance may have sealed batches since the view.
+	p := c.newProposal(writes) // Both spans are deleted, because maintenance may have sealed batches since the view.
 	p.Check = func() error {
 		c.expiries.Add(1)
 		return c.checkCurrent()
@@ -141,7 +141,7 @@ func (c *collection) dropSeries(ctx context.Context, r engine.Request, cut int32
 	var failed error
 	size := 0
 	flush := func() {
-		failed = r.Confirm(ctx, r.Propose(c.proposal(writes)))
+		failed = r.Confirm(ctx, r.Propose(c.newProposal(writes)))
 		writes, size = writes[:0], 0
 	}
 	err = eachRecord(ctx, c.layout, view, func(rec record) bool {

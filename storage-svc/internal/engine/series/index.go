@@ -51,13 +51,13 @@ func (x *index) put(r record) {
 		atomic.StoreInt32(&x.records[at].to, r.to)
 		return
 	}
-	x.grow(recordOverhead + len(r.Tags))
+	x.accountBytes(recordOverhead + len(r.Tags))
 	x.byTags[r.Tags] = int32(len(x.records))
 	x.records = append(x.records, r)
 }
 
-// grow counts memory that the index has taken.
-func (x *index) grow(bytes int) {
+// accountBytes counts memory that the index has taken.
+func (x *index) accountBytes(bytes int) {
 	if x.bytes == 0 {
 		x.memory.users.Add(1)
 	}
@@ -65,8 +65,8 @@ func (x *index) grow(bytes int) {
 	x.memory.used.Add(int64(bytes))
 }
 
-// count notes a range in the fields that describe all series.
-func (x *index) count(r record) {
+// updateTotals notes a range in the fields that describe all series.
+func (x *index) updateTotals(r record) {
 	x.active.add(r.to, 1)
 	x.earliestEnd = min(x.earliestEnd, r.to)
 }
@@ -126,7 +126,7 @@ func (c *collection) loadIndex() (*index, error) {
 	x.active.advance(now)
 	if x.lastNumber, err = readLastNumber(c.layout, view); err == nil {
 		err = eachRecord(l.ctx, c.layout, view, func(r record) bool {
-			if x.count(r); r.to > x.floor {
+			if x.updateTotals(r); r.to > x.floor {
 				x.put(r)
 			}
 			if l.memory.exceededBy(x.bytes) {

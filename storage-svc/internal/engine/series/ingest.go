@@ -47,7 +47,7 @@ func (c *collection) prepareIngest(ctx context.Context, r engine.Request, op *pl
 	if err := r.ResolveCommitted(ctx); err != nil {
 		return nil, result, err
 	}
-	reg, err := c.register(desc, rows, op.Partial)
+	reg, err := c.registerSeries(desc, rows, op.Partial)
 	if err != nil {
 		return nil, result, err
 	}

@@ -49,7 +49,7 @@ type collection struct {
 func (l *leader) Stop() { l.stop() }
 
 func (l *leader) Execute(ctx context.Context, r engine.Request) (*wire.ExecuteReply, error) {
-	c, err := l.collection(r.Collection())
+	c, err := l.collectionFor(r.Collection())
 	if err != nil {
 		return nil, r.Fail(err)
 	}
@@ -60,7 +60,7 @@ func (l *leader) Execute(ctx context.Context, r engine.Request) (*wire.ExecuteRe
 		return c.scanRows(ctx, r, op)
 	case *plan.SeriesDelete:
 		if op.Expire {
-			return c.expire(ctx, r, op.To)
+			return c.dropExpiredSlices(ctx, r, op.To)
 		}
 		return c.deleteRows(ctx, r, op)
 	default:
@@ -68,8 +68,8 @@ func (l *leader) Execute(ctx context.Context, r engine.Request) (*wire.ExecuteRe
 	}
 }
 
-// collection returns the state of a collection, which it creates at the first use.
-func (l *leader) collection(desc *catalog.Collection) (*collection, error) {
+// collectionFor returns the state of a collection, which it creates at the first use.
+func (l *leader) collectionFor(desc *catalog.Collection) (*collection, error) {
 	l.mu.Lock()
 	defer l.mu.Unlock()
 	if l.ctx.Err() != nil {
@@ -118,8 +118,8 @@ func (c *collection) checkCurrent() error {
 	return nil
 }
 
-// proposal returns a proposal that fails if the collection is purged before it enters the log.
-func (c *collection) proposal(writes []engine.Write) engine.Proposal {
+// newProposal returns a proposal that fails if the collection is purged before it enters the log.
+func (c *collection) newProposal(writes []engine.Write) engine.Proposal {
 	return engine.Proposal{Writes: writes, Check: c.checkCurrent, Applied: func() {}}
 }
 

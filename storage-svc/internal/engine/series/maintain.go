@@ -97,7 +97,7 @@ func (l *leader) reportFailure(desc *catalog.Collection, err error) {
 
 // maintainCollection does the work that is due for one collection.
 func (l *leader) maintainCollection(desc *catalog.Collection) error {
-	c, err := l.collection(desc)
+	c, err := l.collectionFor(desc)
 	if err != nil {
 		return err
 	}
@@ -133,13 +133,13 @@ func (c *collection) runRound(now time.Time) error {
 	if _, err := c.repeatStep(func(src store.Source) (*store.Change, error) { return src.ApplyMarker(ctx) }); err != nil {
 		return err
 	}
-	unsealed, err := c.inspect(now)
+	unsealed, err := c.findUnsealed(now)
 	if err != nil {
 		return err
 	}
 	due := s.dueForSealing(unsealed, now)
 	for _, slice := range due[:min(len(due), maxSealSteps)] {
-		if _, err := c.step(func(src store.Source) (*store.Change, error) { return src.Seal(ctx, slice) }); err != nil {
+		if _, err := c.runMaintenanceStep(func(src store.Source) (*store.Change, error) { return src.Seal(ctx, slice) }); err != nil {
 			return err
 		}
 		s.noteRun(slice, now)
@@ -164,9 +164,9 @@ func (c *collection) runRound(now time.Time) error {
 	return nil
 }
 
-// inspect returns the unsealed batches by slice. The first call also lists the slices that an
+// findUnsealed returns the unsealed batches by slice. The first call also lists the slices that an
 // earlier leader may have left unmerged.
-func (c *collection) inspect(now time.Time) (unsealed []store.Backlog, err error) {
+func (c *collection) findUnsealed(now time.Time) (unsealed []store.Backlog, err error) {
 	view, err := c.leader.appliedView(c.leader.ctx)
 	if err != nil {
 		return nil, err
@@ -197,7 +197,7 @@ func (c *collection) requestRound() {
 // repeatStep runs a step until it has nothing to do. After maxSteps it leaves the rest to the next round.
 func (c *collection) repeatStep(compute func(store.Source) (*store.Change, error)) (finished bool, err error) {
 	for range maxSteps {
-		if wrote, err := c.step(compute); err != nil || !wrote {
+		if wrote, err := c.runMaintenanceStep(compute); err != nil || !wrote {
 			return err == nil, err
 		}
 	}
@@ -205,10 +205,10 @@ func (c *collection) repeatStep(compute func(store.Source) (*store.Change, error
 	return false, nil
 }
 
-// step computes one change from the applied state and proposes it. Writes go on meanwhile, but they
+// runMaintenanceStep computes one change from the applied state and proposes it. Writes go on meanwhile, but they
 // only add keys with higher stamps, which the change does not touch. Only an expiry or a purge
 // can remove its inputs, and then the change is discarded, because it would bring rows back.
-func (c *collection) step(compute func(store.Source) (*store.Change, error)) (wrote bool, err error) {
+func (c *collection) runMaintenanceStep(compute func(store.Source) (*store.Change, error)) (wrote bool, err error) {
 	l, expiries := c.leader, c.expiries.Load()
 	view, err := l.appliedView(l.ctx)
 	if err != nil {
@@ -232,7 +232,7 @@ func (c *collection) step(compute func(store.Source) (*store.Change, error)) (wr
 	for _, entry := range change.Set {
 		writes = append(writes, engine.Write{Prefix: entry.Prefix, Value: entry.Value})
 	}
-	p := c.proposal(writes)
+	p := c.newProposal(writes)
 	p.Check = func() error {
 		if c.expiries.Load() != expiries {
 			return errStale

@@ -40,9 +40,9 @@ func minuteOf(nanos int64) int32 {
 	return int32(m)
 }
 
-// cover widens the record to the minutes from first to last, and reports whether it had to. It adds 3
+// widenRange widens the record to the minutes from first to last, and reports whether it had to. It adds 3
 // to 6 hours, so that few rows cause a write of their record and series do not all do so at once.
-func (r *record) cover(first, last int32) (widened bool) {
+func (r *record) widenRange(first, last int32) (widened bool) {
 	slack := 180 + int32(r.ID.Number()%180)
 	if first < r.from {
 		r.from, widened = first-slack, true
@@ -57,8 +57,8 @@ func recordKey(l store.Layout, tags series.Tags) []byte {
 	return append(mvcc.AppendHeader(make([]byte, 0, 12+len(tags)), l.Shard, l.Collection, store.SeriesIndex), tags...)
 }
 
-// write returns the write that stores the record.
-func (r *record) write(l store.Layout) engine.Write {
+// toWrite returns the write that stores the record.
+func (r *record) toWrite(l store.Layout) engine.Write {
 	val := append(mvcc.AppendValue(make([]byte, 0, 3+recordLen), r.ID.VShard(), nil), recordVersion)
 	for _, n := range [...]uint32{r.ID.Number(), uint32(r.from), uint32(r.to)} {
 		val = binary.BigEndian.AppendUint32(val, n)

@@ -40,10 +40,10 @@ func extentsOf(rows *series.Batch) []extent {
 	return extents
 }
 
-// register returns the IDs of the series of a batch. It proposes records for new series, and for
+// registerSeries returns the IDs of the series of a batch. It proposes records for new series, and for
 // those whose range does not cover their rows. Rows that are proposed later follow these records
 // in the log. Unless partial is set, a refused series fails the call and nothing is written.
-func (c *collection) register(desc *catalog.Collection, rows *series.Batch, partial bool) (reg registration, err error) {
+func (c *collection) registerSeries(desc *catalog.Collection, rows *series.Batch, partial bool) (reg registration, err error) {
 	extents := extentsOf(rows)
 	reg.ids = make([]store.SeriesID, len(rows.Series))
 	c.mu.Lock()
@@ -103,7 +103,7 @@ type recordChange struct {
 // lookUp returns the ID of a series that has rows in an extent, or 0 if the series is refused.
 func (e *recordEdit) lookUp(tags series.Tags, rows extent) (store.SeriesID, error) {
 	if at, ok := e.byTags[tags]; ok {
-		e.changes[at].cover(rows.first, rows.last)
+		e.changes[at].widenRange(rows.first, rows.last)
 		return e.changes[at].ID, nil
 	}
 	r, found, err := e.find(tags)
@@ -116,7 +116,7 @@ func (e *recordEdit) lookUp(tags series.Tags, rows extent) (store.SeriesID, erro
 		}
 	}
 	oldEnd := r.to
-	if !r.cover(rows.first, rows.last) {
+	if !r.widenRange(rows.first, rows.last) {
 		return r.ID, nil
 	}
 	if !found {
@@ -180,19 +180,19 @@ func (e *recordEdit) propose() error {
 	c, x := e.collection, e.index
 	writes := make([]engine.Write, 0, len(e.changes)+1)
 	for i := range e.changes {
-		writes = append(writes, e.changes[i].write(c.layout))
+		writes = append(writes, e.changes[i].toWrite(c.layout))
 	}
 	if e.lastNumber != x.lastNumber {
 		writes = append(writes, writeLastNumber(c.layout, e.lastNumber))
 	}
-	if err := c.leader.Host.Propose(c.proposal(writes)); err != nil {
+	if err := c.leader.Host.Propose(c.newProposal(writes)); err != nil {
 		return err
 	}
 	c.leader.created.Add(float64(e.lastNumber - x.lastNumber))
 	x.lastNumber = e.lastNumber
 	for _, change := range e.changes {
 		x.active.add(change.oldEnd, -1)
-		x.count(change.record)
+		x.updateTotals(change.record)
 		x.put(change.record)
 	}
 	return nil

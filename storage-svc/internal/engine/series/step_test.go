@@ -37,9 +37,9 @@ func TestAStepIsDiscardedIfItsInputsWereRemoved(t *testing.T) {
 			runtime: Engine{}.NewRuntime(engine.Config{}).(*runtime), Epoch: engine.Epoch{Host: checkingHost{}, Store: db},
 			ctx: t.Context(), collections: map[catalog.ID]*collection{},
 		}
-		c, err := l.collection(&catalog.Collection{ID: 20000, Series: &catalog.SeriesOptions{Slice: 3600}})
+		c, err := l.collectionFor(&catalog.Collection{ID: 20000, Series: &catalog.SeriesOptions{Slice: 3600}})
 		if err == nil {
-			_, err = c.step(func(store.Source) (*store.Change, error) {
+			_, err = c.runMaintenanceStep(func(store.Source) (*store.Change, error) {
 				test.meanwhile(c)
 				return &store.Change{}, nil
 			})

@@ -71,15 +71,15 @@ func (p *filterParser) parse(condition expr.Expr) bool {
 		return !slices.ContainsFunc(e.Args, func(part expr.Expr) bool { return !p.parse(part) })
 	case *expr.In:
 		return !e.Negate && expr.Comparison(e.Eq) == expr.EQ &&
-			!slices.ContainsFunc(e.List, func(constant expr.Expr) bool { return !p.allow(e.X, constant) })
+			!slices.ContainsFunc(e.List, func(constant expr.Expr) bool { return !p.addAllowedValue(e.X, constant) })
 	case *expr.Call:
-		return expr.Comparison(e.Func) == expr.EQ && len(e.Args) == 2 && (p.allow(e.Args[0], e.Args[1]) || p.allow(e.Args[1], e.Args[0]))
+		return expr.Comparison(e.Func) == expr.EQ && len(e.Args) == 2 && (p.addAllowedValue(e.Args[0], e.Args[1]) || p.addAllowedValue(e.Args[1], e.Args[0]))
 	}
 	return false
 }
 
-// allow adds the value of a constant or a parameter, if it is text and is compared with the filter's tag.
-func (p *filterParser) allow(tag, constant expr.Expr) bool {
+// addAllowedValue adds the value of a constant or a parameter, if it is text and is compared with the filter's tag.
+func (p *filterParser) addAllowedValue(tag, constant expr.Expr) bool {
 	column, ok := tag.(*expr.Column)
 	if !ok || column.Typ.Kind != value.Text || constant.Type().Kind != value.Text || p.position >= 0 && p.position != column.Index {
 		return false
@@ -114,6 +114,6 @@ func (x *index) hashesOf(column uint32) []uint32 {
 		hashes = append(hashes, hashTag(text))
 	}
 	x.hashes[column] = hashes
-	x.grow(4 * len(added))
+	x.accountBytes(4 * len(added))
 	return hashes
 }
