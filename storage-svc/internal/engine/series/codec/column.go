@@ -70,20 +70,20 @@ func (c *Column) PadTo(n int) {
 	if old >= n {
 		return
 	}
-	c.Nulls = extend(extend(c.Nulls, old, false), n, true)
+	c.Nulls = padTo(padTo(c.Nulls, old, false), n, true)
 	if c.Class == Text {
-		c.Cells = extend(c.Cells, n, "")
+		c.Cells = padTo(c.Cells, n, "")
 	} else {
-		c.Values = extend(c.Values, n, 0)
+		c.Values = padTo(c.Values, n, 0)
 	}
 }
 
 // Gather appends the given rows of src, which has the same class.
 func (c *Column) Gather(src *Column, rows []int32) {
 	if len(src.Nulls) > 0 {
-		c.Nulls = Gather(extend(c.Nulls, c.Len(), false), src.Nulls, rows)
+		c.Nulls = Gather(padTo(c.Nulls, c.Len(), false), src.Nulls, rows)
 	} else if len(c.Nulls) > 0 {
-		c.Nulls = extend(c.Nulls, c.Len()+len(rows), false)
+		c.Nulls = padTo(c.Nulls, c.Len()+len(rows), false)
 	}
 	if c.Class == Text {
 		c.Cells = Gather(c.Cells, src.Cells, rows)
@@ -97,7 +97,7 @@ func (c *Column) Load(vec *value.Vec, rows []int32) {
 	c.Reset(ClassOf(vec.Type.Kind))
 	for i, row := range rows {
 		if vec.IsNull(int(row)) {
-			c.Nulls = extend(c.Nulls, len(rows), false)
+			c.Nulls = padTo(c.Nulls, len(rows), false)
 			c.Nulls[i] = true
 		}
 	}
@@ -135,8 +135,8 @@ func Gather[T any](dst, src []T, rows []int32) []T {
 	return dst
 }
 
-// extend appends filler until s has n elements.
-func extend[T any](s []T, n int, filler T) []T {
+// padTo appends filler until s has n elements.
+func padTo[T any](s []T, n int, filler T) []T {
 	for len(s) < n {
 		s = append(s, filler)
 	}
@@ -211,22 +211,22 @@ func (d *Decoder) DecodeColumn(c *Column, p []byte, class Class, rows int) error
 	}
 	if class == Text {
 		c.Cells = Resize(c.Cells, rows)
-		d.strings(c.Cells[:present])
-		spread(c.Cells, c.Nulls, present)
+		d.readStrings(c.Cells[:present])
+		spreadAroundNulls(c.Cells, c.Nulls, present)
 		return d.Finish()
 	}
 	c.Values = Resize(c.Values, rows)
 	if class == Float {
-		d.floats(c.Values[:present])
+		d.readFloats(c.Values[:present])
 	} else {
 		d.Ints(c.Values[:present])
 	}
-	spread(c.Values, c.Nulls, present)
+	spreadAroundNulls(c.Values, c.Nulls, present)
 	return d.Finish()
 }
 
-// spread moves the first present elements of s to the rows that are not NULL, and zeroes the others.
-func spread[T any](s []T, nulls []bool, present int) {
+// spreadAroundNulls moves the first present elements of s to the rows that are not NULL, and zeroes the others.
+func spreadAroundNulls[T any](s []T, nulls []bool, present int) {
 	var zero T
 	for i := len(nulls) - 1; i >= present; i-- {
 		if nulls[i] {

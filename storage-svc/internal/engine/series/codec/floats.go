@@ -83,8 +83,8 @@ func (e *Encoder) findDecimals(patterns []int64, power float64) bool {
 	return 2*len(e.exceptions) <= len(patterns)
 }
 
-// floats fills dst with the bit patterns of a list of floats.
-func (d *Decoder) floats(dst []int64) {
+// readFloats fills dst with the bit patterns of a list of floats.
+func (d *Decoder) readFloats(dst []int64) {
 	code := d.Byte()
 	d.Ints(dst)
 	if code == patternsCode || !d.Require(int(code) < len(powersOfTen)) {

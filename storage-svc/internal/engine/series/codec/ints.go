@@ -128,14 +128,14 @@ func (f frame) pack(dst []byte, values []int64) []byte {
 // Ints fills dst with a list of integers.
 func (d *Decoder) Ints(dst []int64) {
 	if len(dst) == 0 || len(d.rest) == 0 || d.rest[0] != runsCode {
-		d.packed(dst)
+		d.readPacked(dst)
 		return
 	}
 	d.Byte()
 	runs := d.Count(len(dst))
 	d.runValues, d.runLengths = Resize(d.runValues, runs), Resize(d.runLengths, runs)
-	d.packed(d.runValues)
-	d.packed(d.runLengths)
+	d.readPacked(d.runValues)
+	d.readPacked(d.runLengths)
 	for i, length := range d.runLengths {
 		if !d.Require(length > 0 && length <= int64(len(dst))) {
 			return
@@ -148,7 +148,7 @@ func (d *Decoder) Ints(dst []int64) {
 	d.Require(len(dst) == 0)
 }
 
-func (d *Decoder) packed(dst []int64) {
+func (d *Decoder) readPacked(dst []int64) {
 	if len(dst) == 0 {
 		return
 	}

@@ -29,8 +29,8 @@ func (e *Encoder) appendStrings(dst []byte, c *Column) []byte {
 	return e.AppendInts(dst, e.present)
 }
 
-// strings fills dst with a list of strings, which share one new allocation.
-func (d *Decoder) strings(dst []string) {
+// readStrings fills dst with a list of strings, which share one new allocation.
+func (d *Decoder) readStrings(dst []string) {
 	d.lengths = Resize(d.lengths, d.Count(len(dst)))
 	d.Ints(d.lengths)
 	total := 0
