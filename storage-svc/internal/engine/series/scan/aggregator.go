@@ -124,7 +124,7 @@ func newAggregator(l *layout, src *plan.Source, input *segments, c *expr.Ctx) *a
 func (a *aggregator) Next(ctx context.Context, b *value.Batch) error {
 	b.Reset(a.types)
 	if a.sent == 0 || a.sent == len(a.groups) {
-		if err := a.collect(ctx); err != nil {
+		if err := a.collectGroups(ctx); err != nil {
 			return err
 		}
 	}
@@ -142,8 +142,8 @@ func (a *aggregator) Next(ctx context.Context, b *value.Batch) error {
 	return nil
 }
 
-// collect drops the groups that were sent, and adds segments until memory is full or the input ends.
-func (a *aggregator) collect(ctx context.Context) (err error) {
+// collectGroups drops the groups that were sent, and adds segments until memory is full or the input ends.
+func (a *aggregator) collectGroups(ctx context.Context) (err error) {
 	if a.sent > 0 {
 		clear(a.tagSets)
 		clear(a.positions)
@@ -176,12 +176,12 @@ func (a *aggregator) addBucket() error {
 	key, from, to, first, last := groupKey{tagSet: int64(a.tagSet)}, a.row, s.Rows, s.First, s.Last
 	if a.bucketAt >= 0 {
 		var end int64
-		if key.bucket, end = a.buckets.locate(first); end <= last {
+		if key.bucket, end = a.buckets.bucketBounds(first); end <= last {
 			times, err := s.Times()
 			if err != nil {
 				return err
 			}
-			key.bucket, end = a.buckets.locate(times[from])
+			key.bucket, end = a.buckets.bucketBounds(times[from])
 			for to = from + 1; to < len(times) && times[to] < end; {
 				to++
 			}

@@ -61,8 +61,8 @@ func evalConstant(e expr.Expr, c *expr.Ctx) (value.Value, bool) {
 	return v, err == nil && !v.IsNull()
 }
 
-// locate returns the timestamp at which the bucket of a time starts, and the first nanosecond after the bucket.
-func (b buckets) locate(nanos int64) (start, end int64) {
+// bucketBounds returns the timestamp at which the bucket of a time starts, and the first nanosecond after the bucket.
+func (b buckets) bucketBounds(nanos int64) (start, end int64) {
 	timestamp := series.ToSQL(nanos)
 	offset := (timestamp - b.origin) % b.width
 	if offset < 0 {

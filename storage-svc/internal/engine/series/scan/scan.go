@@ -133,5 +133,5 @@ func Count(ctx context.Context, src store.Source, selected []Series, from, to in
 		return 0, err
 	}
 	defer func() { err = errors.Join(err, input.reader.Close()) }()
-	return input.count(ctx)
+	return input.countRemainingRows(ctx)
 }

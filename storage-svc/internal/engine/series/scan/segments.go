@@ -55,8 +55,8 @@ func (s *segments) next(ctx context.Context) (*store.Segment, error) {
 	}
 }
 
-// count returns the number of remaining rows.
-func (s *segments) count(ctx context.Context) (rows int64, _ error) {
+// countRemainingRows returns the number of remaining rows.
+func (s *segments) countRemainingRows(ctx context.Context) (rows int64, _ error) {
 	for {
 		segment, err := s.next(ctx)
 		if segment == nil {

@@ -46,7 +46,7 @@ func Summarize(ctx context.Context, src store.Source, desc *catalog.Collection, 
 	defer func() { err = errors.Join(err, input.reader.Close()) }()
 	sampled, sliceWeight := pickEvenly(input.slices, size.slices)
 	input.slices = sampled
-	rows, err := input.count(ctx)
+	rows, err := input.countRemainingRows(ctx)
 	if err != nil {
 		return nil, err
 	}
