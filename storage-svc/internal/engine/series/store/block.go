@@ -60,7 +60,7 @@ func (p *parts) read(d *codec.Decoder, chunks int) error {
 	return d.Finish()
 }
 
-func (p *parts) of(chunk int) []byte {
+func (p *parts) chunkData(chunk int) []byte {
 	if chunk == 0 {
 		return p.data[:p.ends[0]]
 	}
@@ -104,12 +104,12 @@ func (b *block) open(prefix, payload []byte) error {
 	err := b.blockHeader.read(&b.decoder, prefix, payload)
 	b.directory = append(b.directory[:0], b.decoder.Rest()...)
 	b.hasChunks, b.used, b.decoded, b.timesChunk = false, false, false, -1
-	b.want(b.wanted)
+	b.selectFields(b.wanted)
 	return err
 }
 
-// want sets the fields that readColumn reads.
-func (b *block) want(fields []Field) {
+// selectFields sets the fields that readColumn reads.
+func (b *block) selectFields(fields []Field) {
 	b.wanted, b.columns = fields, codec.Resize(b.columns, len(fields))
 	for i := range b.columns {
 		b.columns[i].fetched, b.columns[i].chunk = false, -1
@@ -159,7 +159,7 @@ func (b *block) readTimes(chunk int) ([]int64, error) {
 	}
 	b.times, b.timesChunk, b.decoded = codec.Resize(b.times, int(b.counts[chunk])), -1, true
 	d, first, last := &b.decoder, b.firsts[chunk], len(b.times)-1
-	if d.Reset(b.timeParts.of(chunk)); len(d.Rest()) == 0 {
+	if d.Reset(b.timeParts.chunkData(chunk)); len(d.Rest()) == 0 {
 		step := b.spans[chunk] / int64(max(last, 1))
 		for i := range b.times {
 			b.times[i] = first + int64(i)*step
@@ -183,7 +183,7 @@ func (b *block) readTimes(chunk int) ([]int64, error) {
 func (b *block) readPart(chunk, field int) ([]byte, error) {
 	c := &b.columns[field]
 	if !c.fetched {
-		if err := b.fetch(c, b.wanted[field]); err != nil {
+		if err := b.fetchColumn(c, b.wanted[field]); err != nil {
 			return nil, err
 		}
 		c.fetched = true
@@ -191,10 +191,10 @@ func (b *block) readPart(chunk, field int) ([]byte, error) {
 	if !c.stored {
 		return nil, nil
 	}
-	return c.parts.of(chunk), nil
+	return c.parts.chunkData(chunk), nil
 }
 
-func (b *block) fetch(c *blockColumn, f Field) error {
+func (b *block) fetchColumn(c *blockColumn, f Field) error {
 	var at int
 	if at, c.stored = findField(b.fields, f.Column); !c.stored {
 		return nil

@@ -25,12 +25,12 @@ func (st *step) applyMarker(ctx context.Context, m *stampedMarker) error {
 		return err
 	}
 	for _, b := range backlogs {
-		if from, to := s.SliceRange(b.Slice); m.meets(from, to-1) && b.OldestStamp < m.stamp {
+		if from, to := s.SliceRange(b.Slice); m.overlaps(from, to-1) && b.OldestStamp < m.stamp {
 			return st.seal(ctx, b.Slice)
 		}
 	}
 	sealed, err := s.listSlices(BlockIndex, first, last)
-	for i := 0; err == nil && i < len(sealed) && st.loaded < s.memory()/2; i++ {
+	for i := 0; err == nil && i < len(sealed) && st.loaded < s.memoryLimit()/2; i++ {
 		err = st.rewriteBlocks(ctx, sealed[i], m)
 	}
 	if len(st.change.Delete) == 0 {
@@ -50,23 +50,23 @@ func (st *step) rewriteBlocks(ctx context.Context, slice uint32, m *stampedMarke
 		if b.open(prefix, payload) != nil {
 			return false, codec.ErrCorrupt
 		}
-		if b.markerStamp >= m.stamp || !m.meets(b.minTime, b.maxTime) {
+		if b.markerStamp >= m.stamp || !m.overlaps(b.minTime, b.maxTime) {
 			return true, ctx.Err()
 		}
 		if err := b.readChunks(); err != nil {
 			return false, err
 		}
 		for chunk := range b.chunks {
-			if m.meets(b.firsts[chunk], b.lastOf(chunk)) && m.selects(b.seriesOf(chunk)) {
+			if m.overlaps(b.firsts[chunk], b.lastOf(chunk)) && m.selects(b.seriesOf(chunk)) {
 				rows.reset(nil)
-				if err := st.consume(&rows, &b.blockHeader); err != nil {
+				if err := st.consumeBlock(&rows, &b.blockHeader); err != nil {
 					return false, err
 				}
 				rows.normalize()
-				st.write(slice, b.run, &rows, 0, rows.len())
+				st.writeRows(slice, b.run, &rows, 0, rows.len())
 				break
 			}
 		}
-		return st.loaded < s.memory()/2, ctx.Err()
+		return st.loaded < s.memoryLimit()/2, ctx.Err()
 	})
 }

@@ -34,7 +34,7 @@ func decodeBatch(t *table, payload []byte) error {
 		return err
 	}
 	t.addFields(b.fields)
-	err := t.appendBatch(&b, testSource.owns, func(point) bool { return true }, nil)
+	err := t.appendBatch(&b, testSource.ownsSeries, func(point) bool { return true }, nil)
 	t.normalize()
 	return err
 }
@@ -46,7 +46,7 @@ func sampleBlock(t testing.TB) []Entry {
 		t.Fatal(err)
 	}
 	w := blockWriter{source: &testSource, markerStamp: 6}
-	w.write(epochSlice, 9, &rows, 0, rows.len())
+	w.writeRows(epochSlice, 9, &rows, 0, rows.len())
 	return w.change.Set
 }
 
@@ -121,7 +121,7 @@ func FuzzDecodeBlock(f *testing.F) {
 				t.Errorf("the times %v are not in order", times)
 			}
 			if hasParts {
-				_ = d.DecodeColumn(new(codec.Column), p.of(chunk), codec.Float, int(b.counts[chunk]))
+				_ = d.DecodeColumn(new(codec.Column), p.chunkData(chunk), codec.Float, int(b.counts[chunk]))
 			}
 		}
 	})

@@ -52,8 +52,8 @@ func (m *Marker) selects(id SeriesID) bool {
 	return m.All || found
 }
 
-// meets reports whether the marker's range has a time in [first, last].
-func (m *Marker) meets(first, last int64) bool { return m.From <= last && first < m.To }
+// overlaps reports whether the marker's range has a time in [first, last].
+func (m *Marker) overlaps(first, last int64) bool { return m.From <= last && first < m.To }
 
 type stampedMarker struct {
 	Marker
@@ -71,7 +71,7 @@ func (s Source) loadMarkers(first, last int64) (list markers, err error) {
 		if err != nil || len(key) != 8 {
 			return false, codec.ErrCorrupt
 		}
-		if m.meets(first, last) {
+		if m.overlaps(first, last) {
 			list = append(list, &stampedMarker{m, binary.BigEndian.Uint64(key)})
 		}
 		return true, nil
@@ -79,26 +79,26 @@ func (s Source) loadMarkers(first, last int64) (list markers, err error) {
 	return list, err
 }
 
-// after returns the markers that are newer than a stamp.
-func (list markers) after(stamp uint64) markers {
+// newerThan returns the markers that are newer than a stamp.
+func (list markers) newerThan(stamp uint64) markers {
 	for len(list) > 0 && list[0].stamp <= stamp {
 		list = list[1:]
 	}
 	return list
 }
 
-// meet reports whether a marker may delete rows of a series in [first, last].
-func (list markers) meet(id SeriesID, first, last int64) bool {
+// mayDelete reports whether a marker may delete rows of a series in [first, last].
+func (list markers) mayDelete(id SeriesID, first, last int64) bool {
 	for _, m := range list {
-		if m.meets(first, last) && m.selects(id) {
+		if m.overlaps(first, last) && m.selects(id) {
 			return true
 		}
 	}
 	return false
 }
 
-// cover reports whether one marker deletes all rows of a series in [first, last].
-func (list markers) cover(id SeriesID, first, last int64) bool {
+// deleteAllIn reports whether one marker deletes all rows of a series in [first, last].
+func (list markers) deleteAllIn(id SeriesID, first, last int64) bool {
 	for _, m := range list {
 		if m.From <= first && last < m.To && m.selects(id) {
 			return true

@@ -22,7 +22,7 @@ type storedRun []*blockHeader
 // 7 + log2(rows) runs, and the size of a run doubles whenever it is rewritten.
 func (s Source) Merge(ctx context.Context, slice uint32, all bool) (*Change, error) {
 	st, err := s.newStep()
-	for vshard := s.First; err == nil && vshard <= s.Last && st.loaded < s.memory()/2; {
+	for vshard := s.First; err == nil && vshard <= s.Last && st.loaded < s.memoryLimit()/2; {
 		var runs []storedRun
 		if runs, err = s.listRuns(ctx, slice, vshard); err != nil || len(runs) == 0 {
 			break
@@ -93,14 +93,14 @@ func (st *step) merge(runs []storedRun) error {
 	}
 	size := func(h *blockHeader) int { return h.rows*rowBytes(len(merged.fields)) + h.cellBytes }
 	target, newer := runs[0], runs[1:]
-	end := portionEnd(slices.Concat(newer...), size, st.source.memory()/4)
+	end := portionEnd(slices.Concat(newer...), size, st.source.memoryLimit()/4)
 	tables := make([]table, len(newer))
 	for i, run := range newer {
 		for _, h := range run {
 			if !h.first.less(end) {
 				break
 			}
-			if err := st.consume(&tables[i], h); err != nil {
+			if err := st.consumeBlock(&tables[i], h); err != nil {
 				return err
 			}
 		}
@@ -114,11 +114,11 @@ func (st *step) merge(runs []storedRun) error {
 			cuts = append(cuts, h.first)
 			continue
 		}
-		if loaded >= st.source.memory()/4 {
+		if loaded >= st.source.memoryLimit()/4 {
 			end = h.first
 			break
 		}
-		if err := st.consume(&merged, h); err != nil {
+		if err := st.consumeBlock(&merged, h); err != nil {
 			return err
 		}
 		loaded += size(h)
@@ -131,13 +131,13 @@ func (st *step) merge(runs []storedRun) error {
 		if err := merged.appendTable(t, 0, moved); err != nil {
 			return err
 		}
-		st.write(slice, newer[i][0].run, t, moved, t.len())
+		st.writeRows(slice, newer[i][0].run, t, moved, t.len())
 	}
 	merged.normalize()
 	from := 0
 	for _, cut := range append(cuts, afterAllPoints) {
 		to := merged.search(cut)
-		st.write(slice, target[0].run, &merged, from, to)
+		st.writeRows(slice, target[0].run, &merged, from, to)
 		from = to
 	}
 	return nil

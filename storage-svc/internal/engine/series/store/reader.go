@@ -99,7 +99,7 @@ func (r *Reader) startRound(ctx context.Context, start point) error {
 	r.end, r.entered, r.row = afterAllPoints, false, 0
 	t.reset(sel.Fields)
 	wanted := func(id SeriesID) bool {
-		if id < start.series || id > r.end.series || !s.owns(id) {
+		if id < start.series || id > r.end.series || !s.ownsSeries(id) {
 			return false
 		}
 		_, found := slices.BinarySearch(sel.Series, id)
@@ -114,12 +114,12 @@ func (r *Reader) startRound(ctx context.Context, start point) error {
 		if r.batch.maxTime < sel.From || r.batch.minTime >= sel.To {
 			return true, nil
 		}
-		if err := t.appendBatch(&r.batch, wanted, accept, r.markers.after(stamp)); err != nil {
+		if err := t.appendBatch(&r.batch, wanted, accept, r.markers.newerThan(stamp)); err != nil {
 			return false, err
 		}
-		if t.bytes() > s.memory() {
+		if t.bytes() > s.memoryLimit() {
 			t.normalize()
-			for t.truncate(t.len()); t.len() > 1 && t.bytes() > s.memory()*3/4; {
+			for t.truncate(t.len()); t.len() > 1 && t.bytes() > s.memoryLimit()*3/4; {
 				kept := t.len() * 2 / 3
 				r.end = t.point(kept)
 				t.truncate(kept)
@@ -133,7 +133,7 @@ func (r *Reader) startRound(ctx context.Context, start point) error {
 
 // Next returns the next segment of the slice, or nil at its end.
 func (r *Reader) Next(ctx context.Context) (*Segment, error) {
-	for ids := r.selection.Series; r.position < len(ids) && r.source.owns(ids[r.position]); {
+	for ids := r.selection.Series; r.position < len(ids) && r.source.ownsSeries(ids[r.position]); {
 		id, limit := ids[r.position], r.selection.To
 		if !r.entered {
 			if err := r.enterSeries(ctx, id); err != nil {
@@ -214,12 +214,12 @@ func (r *Reader) readSegment(id SeriesID, limit int64) (bool, error) {
 		return r.useTable(&r.unsealed, from, r.row), nil
 	}
 	if run := r.heads[0]; len(r.heads) == 1 && unsealed == 0 &&
-		!r.deleted.after(run.markerStamp).meet(id, max(first, run.firsts[run.chunk]), last) {
+		!r.deleted.newerThan(run.markerStamp).mayDelete(id, max(first, run.firsts[run.chunk]), last) {
 		return r.useChunk(run, first, last)
 	}
 	r.combined.reset(r.selection.Fields)
 	for _, run := range r.heads {
-		if err := r.combined.appendChunk(&run.block, run.chunk, first, last, r.deleted.after(run.markerStamp)); err != nil {
+		if err := r.combined.appendChunk(&run.block, run.chunk, first, last, r.deleted.newerThan(run.markerStamp)); err != nil {
 			return false, err
 		}
 	}

@@ -53,7 +53,7 @@ func (rs *runSet) startSlice(slice uint32) {
 
 func (rs *runSet) closeRuns() {
 	for _, run := range rs.open {
-		rs.count(&run.block)
+		rs.countBlockUse(&run.block)
 	}
 	rs.open = rs.open[:0]
 }
@@ -71,7 +71,7 @@ func (rs *runSet) close() error {
 	return rs.cursor.Close()
 }
 
-func (rs *runSet) count(b *block) {
+func (rs *runSet) countBlockUse(b *block) {
 	if b.decoded {
 		rs.counts.Decoded++
 	} else if b.used {
@@ -136,7 +136,7 @@ func (rs *runSet) openVShard(vshard uint16) error {
 			rs.open[n] = runCursors.Get().(*runCursor)
 			rs.open[n].source, rs.open[n].wanted = rs.source, rs.fields
 		}
-		if err := rs.load(rs.open[n]); err != nil || id.run == math.MaxUint64 {
+		if err := rs.loadBlock(rs.open[n]); err != nil || id.run == math.MaxUint64 {
 			return err
 		}
 		run = id.run + 1
@@ -144,9 +144,9 @@ func (rs *runSet) openVShard(vshard uint16) error {
 	return nil
 }
 
-// load opens the block at the cursor.
-func (rs *runSet) load(run *runCursor) error {
-	rs.count(&run.block)
+// loadBlock opens the block at the cursor.
+func (rs *runSet) loadBlock(run *runCursor) error {
+	rs.countBlockUse(&run.block)
 	run.chunk, run.ended = 0, false
 	return run.open(rs.cursor.Prefix(), rs.cursor.Version().Payload())
 }
@@ -160,7 +160,7 @@ func (rs *runSet) advance(run *runCursor, p point, limit int64) (bool, error) {
 			return false, err
 		}
 		if run.ended = !found || id.run != run.run || id.last.series.VShard() != p.series.VShard(); !run.ended {
-			if err := rs.load(run); err != nil {
+			if err := rs.loadBlock(run); err != nil {
 				return false, err
 			}
 		}

@@ -69,12 +69,12 @@ func (st *step) seal(ctx context.Context, slice uint32) error {
 		taken := len(st.change.Delete)
 		if taken == 0 {
 			run = stamp
-		} else if (rows.len()+batch.rows)*rowBytes(fields)+rows.cellBytes+taken*keyBytes > s.memory() {
+		} else if (rows.len()+batch.rows)*rowBytes(fields)+rows.cellBytes+taken*keyBytes > s.memoryLimit() {
 			return false, nil
 		}
 		st.change.Delete = append(st.change.Delete, bytes.Clone(prefix))
 		rows.addFields(batch.fields)
-		if err := rows.appendBatch(&batch, s.owns, func(point) bool { return true }, st.markers.after(stamp)); err != nil {
+		if err := rows.appendBatch(&batch, s.ownsSeries, func(point) bool { return true }, st.markers.newerThan(stamp)); err != nil {
 			return false, err
 		}
 		return true, ctx.Err()
@@ -83,12 +83,12 @@ func (st *step) seal(ctx context.Context, slice uint32) error {
 		return err
 	}
 	rows.normalize()
-	st.write(slice, run, &rows, 0, rows.len())
+	st.writeRows(slice, run, &rows, 0, rows.len())
 	return nil
 }
 
-// consume appends the rows of a block that no marker deletes to a table, and removes the block.
-func (st *step) consume(t *table, h *blockHeader) error {
+// consumeBlock appends the rows of a block that no marker deletes to a table, and removes the block.
+func (st *step) consumeBlock(t *table, h *blockHeader) error {
 	b := &st.block
 	prefix := st.source.blockKey(nil, h.blockID, directoryColumn)
 	v, err := st.source.View.Get(prefix)
@@ -98,15 +98,15 @@ func (st *step) consume(t *table, h *blockHeader) error {
 	if !v.Exists() || b.open(prefix, v.Payload()) != nil || b.readChunks() != nil {
 		return codec.ErrCorrupt
 	}
-	b.want(b.fields)
+	b.selectFields(b.fields)
 	t.addFields(b.fields)
-	before, deleted := t.bytes(), st.markers.after(b.markerStamp)
+	before, deleted := t.bytes(), st.markers.newerThan(b.markerStamp)
 	for chunk := range b.chunks {
 		if err := t.appendChunk(b, chunk, math.MinInt64, math.MaxInt64, deleted); err != nil {
 			return err
 		}
 	}
-	st.remove(h)
+	st.removeBlock(h)
 	st.loaded += t.bytes() - before + keyBytes*(1+len(h.fields))
 	return nil
 }

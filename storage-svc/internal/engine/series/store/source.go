@@ -23,14 +23,14 @@ type Source struct {
 	Memory int
 }
 
-func (s Source) memory() int {
+func (s Source) memoryLimit() int {
 	if s.Memory > 0 {
 		return s.Memory
 	}
 	return 16 << 20
 }
 
-func (s Source) owns(id SeriesID) bool { return s.First <= id.VShard() && id.VShard() <= s.Last }
+func (s Source) ownsSeries(id SeriesID) bool { return s.First <= id.VShard() && id.VShard() <= s.Last }
 
 // walk calls visit for each entry of a span until it returns false. Its arguments are valid during the call.
 func (s Source) walk(span Span, visit func(prefix, payload []byte) (bool, error)) (err error) {

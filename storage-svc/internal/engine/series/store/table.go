@@ -102,7 +102,7 @@ func (t *table) appendBatch(b *batchDecoder, wanted func(SeriesID) bool, accept 
 	t.rows = t.rows[:0]
 	for row, time := range b.times {
 		id := b.ids[b.seriesOf[row]]
-		if p := (point{SeriesID(id), time}); id != unwanted && accept(p) && !deleted.meet(p.series, time, time) {
+		if p := (point{SeriesID(id), time}); id != unwanted && accept(p) && !deleted.mayDelete(p.series, time, time) {
 			t.series, t.times, t.rows = append(t.series, p.series), append(t.times, time), append(t.rows, int32(row))
 		}
 	}
@@ -125,7 +125,7 @@ func (t *table) appendBatch(b *batchDecoder, wanted func(SeriesID) bool, accept 
 func (t *table) appendChunk(b *block, chunk int, first, last int64, deleted markers) error {
 	id := b.seriesOf(chunk)
 	first, last = max(first, b.firsts[chunk]), min(last, b.lastOf(chunk))
-	if first > last || deleted.cover(id, first, last) {
+	if first > last || deleted.deleteAllIn(id, first, last) {
 		return nil
 	}
 	times, err := b.readTimes(chunk)
@@ -133,9 +133,9 @@ func (t *table) appendChunk(b *block, chunk int, first, last int64, deleted mark
 		return err
 	}
 	t.rows = t.rows[:0]
-	check := deleted.meet(id, first, last)
+	check := deleted.mayDelete(id, first, last)
 	for row, time := range times {
-		if first <= time && time <= last && !(check && deleted.meet(id, time, time)) {
+		if first <= time && time <= last && !(check && deleted.mayDelete(id, time, time)) {
 			t.series, t.times, t.rows = append(t.series, id), append(t.times, time), append(t.rows, int32(row))
 		}
 	}

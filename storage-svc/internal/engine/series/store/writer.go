@@ -42,14 +42,14 @@ type blockWriter struct {
 // rowLimit returns the most rows that a block with so many fields gets. A merge decodes a block
 // from each run at once, so wide blocks must be short.
 func (s Source) rowLimit(fields int) int {
-	return min(max(s.memory()/maxMergedRuns/rowBytes(fields), 2*summaryRows), maxBlockRows)
+	return min(max(s.memoryLimit()/maxMergedRuns/rowBytes(fields), 2*summaryRows), maxBlockRows)
 }
 
 // cellLimit returns the bytes of text at which a block ends.
-func (s Source) cellLimit() int { return s.memory() / maxMergedRuns }
+func (s Source) cellLimit() int { return s.memoryLimit() / maxMergedRuns }
 
-// write adds the rows [from, to) of a table to a run.
-func (w *blockWriter) write(slice uint32, run uint64, t *table, from, to int) {
+// writeRows adds the rows [from, to) of a table to a run.
+func (w *blockWriter) writeRows(slice uint32, run uint64, t *table, from, to int) {
 	w.change.Rows += to - from
 	rowLimit := w.source.rowLimit(len(t.fields))
 	for from < to {
@@ -108,7 +108,7 @@ func (w *blockWriter) writeField(id blockID, f Field, c *codec.Column) {
 	})
 	if len(w.data) > 0 {
 		w.fields = append(w.fields, f)
-		w.set(id, f.Column)
+		w.addValue(id, f.Column)
 	}
 }
 
@@ -127,7 +127,7 @@ func (w *blockWriter) writeDirectory(id blockID, t *table, cellBytes int) {
 	p = w.appendList(p, func(from, _ int) int64 { return t.times[from] })
 	p = w.appendList(p, func(from, to int) int64 { return t.times[to-1] - t.times[from] })
 	w.serialized = w.appendParts(p, func(dst []byte, from, to int) []byte { return w.appendTimes(dst, t.times[from:to]) })
-	w.set(id, directoryColumn)
+	w.addValue(id, directoryColumn)
 }
 
 // appendList appends a list with one number for each chunk.
@@ -154,14 +154,14 @@ func (w *blockWriter) appendTimes(dst []byte, times []int64) []byte {
 	return w.encoder.AppendInts(dst, w.list)
 }
 
-// set adds the serialized value to the change.
-func (w *blockWriter) set(id blockID, column uint32) {
+// addValue adds the serialized value to the change.
+func (w *blockWriter) addValue(id blockID, column uint32) {
 	value := mvcc.AppendValue(make([]byte, 0, 3+len(w.serialized)), id.last.series.VShard(), w.serialized)
 	w.change.Set = append(w.change.Set, Entry{w.source.blockKey(make([]byte, 0, blockPrefixBytes), id, column), value})
 }
 
-// remove adds the deletion of a block to the change.
-func (w *blockWriter) remove(h *blockHeader) {
+// removeBlock adds the deletion of a block to the change.
+func (w *blockWriter) removeBlock(h *blockHeader) {
 	w.change.Delete = append(w.change.Delete, w.source.blockKey(make([]byte, 0, blockPrefixBytes), h.blockID, directoryColumn))
 	for _, f := range h.fields {
 		w.change.Delete = append(w.change.Delete, w.source.blockKey(make([]byte, 0, blockPrefixBytes), h.blockID, f.Column))
