@@ -61,17 +61,17 @@ func (h *Host) Open(ctx context.Context) error {
 	for i := range snap.Shards() {
 		d := &snap.Shards()[i]
 		if p := parentOf(d); p != nil && h.open[p.ID] == nil && h.hasLog(p.ID) {
-			if err := h.start(ctx, p); err != nil {
+			if err := h.startReplica(ctx, p); err != nil {
 				return fmt.Errorf("open shard %d, which was split: %w", p.ID, err)
 			}
 		}
-		if h.open[d.ID] != nil || !h.placed(d) && !h.hasLog(d.ID) {
+		if h.open[d.ID] != nil || !h.isPlacedHere(d) && !h.hasLog(d.ID) {
 			continue
 		}
 		if ctx.Err() != nil {
 			return context.Cause(ctx)
 		}
-		if err := h.start(ctx, d); err != nil {
+		if err := h.startReplica(ctx, d); err != nil {
 			return fmt.Errorf("open shard %d: %w", d.ID, err)
 		}
 	}
@@ -91,7 +91,7 @@ func (h *Host) AwaitLeaders(ctx context.Context, most time.Duration) error {
 			}
 			continue
 		}
-		if !slices.ContainsFunc(h.cfg.Catalog.Current().Shards(), func(d catalog.Shard) bool { return d.ID == s.ID() && h.placed(&d) }) {
+		if !slices.ContainsFunc(h.cfg.Catalog.Current().Shards(), func(d catalog.Shard) bool { return d.ID == s.ID() && h.isPlacedHere(&d) }) {
 			continue // It was split or moved, so a leader may never contact this replica again.
 		}
 		if err := s.WaitLeaderKnown(patience); err != nil {
@@ -104,8 +104,10 @@ func (h *Host) AwaitLeaders(ctx context.Context, most time.Duration) error {
 	return nil
 }
 
-// placed reports whether the catalog places a replica of the shard on this node.
-func (h *Host) placed(d *catalog.Shard) bool { return d.On(h.cfg.Node) || d.Learner == h.cfg.Node }
+// isPlacedHere reports whether the catalog places a replica of the shard on this node.
+func (h *Host) isPlacedHere(d *catalog.Shard) bool {
+	return d.On(h.cfg.Node) || d.Learner == h.cfg.Node
+}
 
 // hasLog reports whether this node has a log for the shard.
 func (h *Host) hasLog(id uint32) bool {
@@ -118,8 +120,8 @@ func (h *Host) hasLog(id uint32) bool {
 	return err != nil || meta
 }
 
-// start opens one replica.
-func (h *Host) start(ctx context.Context, d *catalog.Shard) error {
+// startReplica opens one replica.
+func (h *Host) startReplica(ctx context.Context, d *catalog.Shard) error {
 	o := h.cfg.Shard
 	o.Node, o.Epoch, o.First, o.Last, o.DB, o.Log = h.cfg.Node, d.Epoch, d.First, d.Last, h.cfg.State, h.cfg.Log.Group(uint64(d.ID))
 	o.Voters, o.Join = d.Replicas, !d.On(h.cfg.Node)
@@ -153,7 +155,7 @@ func (h *Host) initOptions(ctx context.Context, d *catalog.Shard, o *shard.Optio
 	if p := h.open[d.Parent]; p != nil && p.Status().Epoch < d.Epoch {
 		// The state will come from other nodes. Remove the local parent replica, so that it cannot
 		// write to the new shard as well.
-		if err := h.discard(ctx, d.Parent, p); err != nil {
+		if err := h.discardReplica(ctx, d.Parent, p); err != nil {
 			return false, err
 		}
 	}
@@ -236,17 +238,17 @@ func (h *Host) removeGone(ctx context.Context) {
 	for i := range snap.Shards() {
 		d := &snap.Shards()[i]
 		s := h.open[d.ID]
-		if s == nil || h.placed(d) || ctx.Err() != nil {
+		if s == nil || h.isPlacedHere(d) || ctx.Err() != nil {
 			continue
 		}
-		if err := h.remove(ctx, d, s); err != nil && ctx.Err() == nil {
+		if err := h.removeReplica(ctx, d, s); err != nil && ctx.Err() == nil {
 			h.cfg.Logger.Debug("keeping a replica that is placed elsewhere", "shard", d.ID, "reason", err)
 		}
 	}
 }
 
-// remove closes a replica and deletes its data, unless it is still a member of its group.
-func (h *Host) remove(ctx context.Context, d *catalog.Shard, s *shard.Shard) error {
+// removeReplica closes a replica and deletes its data, unless it is still a member of its group.
+func (h *Host) removeReplica(ctx context.Context, d *catalog.Shard, s *shard.Shard) error {
 	st, err := h.cfg.API.Look(ctx, d.ID, d.Replicas)
 	if err != nil {
 		return err
@@ -256,7 +258,7 @@ func (h *Host) remove(ctx context.Context, d *catalog.Shard, s *shard.Shard) err
 			return dberr.New(dberr.ObjectInUse, "the replica is still a member of its Raft group")
 		}
 	}
-	return h.discard(ctx, d.ID, s)
+	return h.discardReplica(ctx, d.ID, s)
 }
 
 // closeFor is the timeout for closing a replica.
@@ -270,8 +272,8 @@ func closeReplica(ctx context.Context, s *shard.Shard) error {
 	return s.Close(ctx)
 }
 
-// discard closes a replica and deletes its data.
-func (h *Host) discard(ctx context.Context, id uint32, s *shard.Shard) error {
+// discardReplica closes a replica and deletes its data.
+func (h *Host) discardReplica(ctx context.Context, id uint32, s *shard.Shard) error {
 	h.cfg.API.Remove(id)
 	delete(h.open, id)
 	if err := closeReplica(ctx, s); err != nil {
@@ -330,7 +332,7 @@ func (h *Host) isObsolete(snap *catalog.Snapshot, id uint32) bool {
 	for i := range snap.Shards() {
 		d := &snap.Shards()[i]
 		if d.ID == id {
-			return !h.placed(d) && h.open[d.Parent] == nil // The parent's log may still write to it.
+			return !h.isPlacedHere(d) && h.open[d.Parent] == nil // The parent's log may still write to it.
 		}
 		if d.Split != nil && (d.Split.Lower == id || d.Split.Upper == id) {
 			return false

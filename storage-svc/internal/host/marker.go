@@ -32,14 +32,14 @@ type Marker struct {
 func (m Marker) Check() error {
 	path, err := m.Lost()
 	if path != "" {
-		return gone(path)
+		return errMissingData(path)
 	}
 	return err
 }
 
 // Lost returns the path that has disappeared, or "" if nothing has.
 func (m Marker) Lost() (string, error) {
-	own, others, err := m.marked()
+	own, others, err := m.findMarkers()
 	if err != nil || !own && !others {
 		return "", err
 	}
@@ -71,17 +71,17 @@ func (m Marker) Lost() (string, error) {
 // certificate before it created its storage directory. A new one would be for a different key, and
 // the node's name is bound to the old key.
 func (m Marker) CheckCertificate(dir string) error {
-	if own, _, err := m.marked(); err != nil || !own {
+	if own, _, err := m.findMarkers(); err != nil || !own {
 		return err
 	}
 	if c, err := (pki.Own{Dir: dir}).Load(); err != nil || c != nil {
 		return err
 	}
-	return gone(dir)
+	return errMissingData(dir)
 }
 
-// marked reports whether this marker exists, and whether another service's marker does.
-func (m Marker) marked() (own, others bool, err error) {
+// findMarkers reports whether this marker exists, and whether another service's marker does.
+func (m Marker) findMarkers() (own, others bool, err error) {
 	entries, err := os.ReadDir(filepath.Dir(m.Path))
 	if err != nil && !errors.Is(err, fs.ErrNotExist) {
 		return false, false, err
@@ -97,7 +97,7 @@ func (m Marker) marked() (own, others bool, err error) {
 	return own, others, nil
 }
 
-func gone(path string) error {
+func errMissingData(path string) error {
 	return dberr.New(dberr.DataCorrupted, "%s is missing or incomplete, but this node has used it before", path).
 		WithHint("Restore it, or remove the node's whole data directory and let it join under a new name.")
 }

@@ -77,7 +77,7 @@ func (h *Host) removeSplit(ctx context.Context) {
 		}
 		err := h.checkRemovable(ctx, id, s, children)
 		if err == nil {
-			err = h.discard(ctx, id, s)
+			err = h.discardReplica(ctx, id, s)
 		}
 		if err != nil && ctx.Err() == nil {
 			h.cfg.Logger.Debug("keeping the replica of a shard that was split", "shard", id, "reason", err)
@@ -89,10 +89,10 @@ func (h *Host) removeSplit(ctx context.Context) {
 // removed.
 func (h *Host) checkRemovable(ctx context.Context, id uint32, s *shard.Shard, children []*catalog.Shard) error {
 	for _, d := range children {
-		if h.placed(d) && h.open[d.ID] == nil {
+		if h.isPlacedHere(d) && h.open[d.ID] == nil {
 			return errors.New("a new shard is not open yet")
 		}
-		if h.placed(d) && h.open[d.ID].Group().AppliedIndex() == 0 {
+		if h.isPlacedHere(d) && h.open[d.ID].Group().AppliedIndex() == 0 {
 			return errors.New("a new shard has no state yet")
 		}
 		for _, node := range d.Replicas {
