@@ -45,8 +45,8 @@ func Sequence(rollbacks, statement uint32) uint64 { return uint64(rollbacks)<<32
 // Statement returns the statement number within a sequence number.
 func Statement(seq uint64) uint32 { return uint32(seq) }
 
-// live reports whether a write has not been rolled back.
-func (a *SpillArea) live(seq uint64) bool {
+// isLive reports whether a write has not been rolled back.
+func (a *SpillArea) isLive(seq uint64) bool {
 	g := seq >> 32
 	return g >= uint64(len(a.Limits)) || uint32(seq) < a.Limits[g]
 }
@@ -75,7 +75,7 @@ func (a *SpillArea) Bounds() (lower, upper []byte) {
 // Contains reports whether the key range [lower, upper) is within the area.
 func (a *SpillArea) Contains(lower, upper []byte) bool {
 	first, end := a.Bounds()
-	return compare(lower, first) >= 0 && compare(lower, upper) <= 0 && compare(upper, end) <= 0
+	return compareKeys(lower, first) >= 0 && compareKeys(lower, upper) <= 0 && compareKeys(upper, end) <= 0
 }
 
 // prefixOf converts a key of the spill area back to the prefix that was written.
@@ -115,7 +115,7 @@ func (v *View) SpilledWrite(a *SpillArea, prefix []byte, all bool) (e SpilledWri
 	var kept []byte
 	for valid := v.iter.SeekPrefixGE(v.key); valid; valid = v.iter.Next() {
 		seq := timestampOf(v.iter.Key())
-		if !a.live(seq) {
+		if !a.isLive(seq) {
 			continue
 		}
 		b, err := v.iter.ValueAndErr()
@@ -132,7 +132,7 @@ func (v *View) SpilledWrite(a *SpillArea, prefix []byte, all bool) (e SpilledWri
 				kept = append(kept, val...)
 				val = kept
 			}
-			e.Version, ok = a.version(seq, val), true
+			e.Version, ok = a.toVersion(seq, val), true
 		}
 		if !all {
 			return e, true, nil
@@ -141,9 +141,9 @@ func (v *View) SpilledWrite(a *SpillArea, prefix []byte, all bool) (e SpilledWri
 	return e, ok, v.iter.Error()
 }
 
-// version converts a write in the spill area to a Version. If the area is committed, the version
+// toVersion converts a write in the spill area to a Version. If the area is committed, the version
 // has the commit timestamp. Otherwise it is the reader's own write.
-func (a *SpillArea) version(seq uint64, val []byte) Version {
+func (a *SpillArea) toVersion(seq uint64, val []byte) Version {
 	if a.Commit != 0 {
 		return Version{TS: a.Commit, Value: val}
 	}
@@ -156,8 +156,8 @@ func (v *View) Over(areas ...SpillArea) *View {
 	return v
 }
 
-// early returns the newest version that any of the areas has at a prefix.
-func (v *View) early(prefix []byte) (top Version, found bool, err error) {
+// newestSpilled returns the newest version that any of the areas has at a prefix.
+func (v *View) newestSpilled(prefix []byte) (top Version, found bool, err error) {
 	for i := range v.areas {
 		e, ok, err := v.SpilledWrite(&v.areas[i], prefix, false)
 		switch {
@@ -219,16 +219,16 @@ func (c *areaCursor) next() {
 func (c *areaCursor) findCurrentWrite(ok bool) {
 	for ok {
 		k := c.iter.Key()
-		if !versioned(k) {
+		if !hasVersion(k) {
 			c.err = dberr.New(dberr.DataCorrupted, "stored key %x has no version", k)
 			break
 		}
-		n := split(k)
+		n := lenWithoutSuffix(k)
 		if c.reverse { // In reverse, the oldest write comes first.
 			c.key = append(append(c.key[:0], k[:n]...), 0, 0, 0, 0, 0, 0, 0, 0, suffixLen)
 			binary.BigEndian.PutUint64(c.key[n:], ^c.area.Last)
 			bare := bytes.Clone(k[:n])
-			for ok = c.iter.SeekGE(c.key); ok && bytes.Equal(c.iter.Key()[:split(c.iter.Key())], bare); ok = c.iter.Next() {
+			for ok = c.iter.SeekGE(c.key); ok && bytes.Equal(c.iter.Key()[:lenWithoutSuffix(c.iter.Key())], bare); ok = c.iter.Next() {
 				if c.loadWrite() {
 					return
 				}
@@ -256,7 +256,7 @@ func (c *areaCursor) findCurrentWrite(ok bool) {
 // loadWrite makes the write at the iterator's position the current one, if it is visible.
 func (c *areaCursor) loadWrite() bool {
 	seq := timestampOf(c.iter.Key())
-	if seq > c.area.Last || !c.area.live(seq) {
+	if seq > c.area.Last || !c.area.isLive(seq) {
 		return false
 	}
 	b, err := c.iter.ValueAndErr()
@@ -270,7 +270,7 @@ func (c *areaCursor) loadWrite() bool {
 		return false
 	}
 	c.prefix = c.area.prefixOf(c.prefix[:0], c.iter.Key())
-	c.version, c.valid = c.area.version(seq, val), true
+	c.version, c.valid = c.area.toVersion(seq, val), true
 	return true
 }
 
@@ -310,7 +310,7 @@ func Portion(db pebble.Reader, lower, end []byte, size int) (upper []byte, last 
 	var bare []byte
 	for ok := it.First(); ok; ok = it.Next() {
 		k := it.Key()
-		if p := k[:split(k)]; !bytes.Equal(p, bare) {
+		if p := k[:lenWithoutSuffix(k)]; !bytes.Equal(p, bare) {
 			if size < 0 {
 				return bytes.Clone(p), false, nil
 			}

@@ -56,7 +56,7 @@ func (v *View) Scan(lower, upper []byte, reverse bool) (*Cursor, error) {
 		c.areas = append(c.areas, a)
 	}
 	for i := len(v.layers) - 1; i >= 0; i-- {
-		c.layered = overlay(v.layers[i].Range(lower, upper), c.layered)
+		c.layered = mergeItems(v.layers[i].Range(lower, upper), c.layered)
 	}
 	c.items = c.layered
 	return c, nil
@@ -82,8 +82,8 @@ func (c *Cursor) bounds(lower, upper []byte) (lo, hi []byte) {
 	return c.seekKey[:len(lower)+1], c.seekKey[len(lower)+1:]
 }
 
-// overlay merges two sorted lists. If both have a prefix, top wins.
-func overlay(top, below []item) []item {
+// mergeItems merges two sorted lists. If both have a prefix, top wins.
+func mergeItems(top, below []item) []item {
 	if len(below) == 0 {
 		return top
 	}
@@ -123,7 +123,7 @@ func (c *Cursor) Next() bool {
 				c.advance()
 			}
 		}
-		if !c.pick() {
+		if !c.pickNextPrefix() {
 			return false
 		}
 		if c.version.Exists() {
@@ -138,7 +138,7 @@ func (c *Cursor) first() {
 	if c.reverse {
 		c.backward(c.iter.Last())
 	} else {
-		c.forward(c.iter.First())
+		c.findVisibleForward(c.iter.First())
 	}
 }
 
@@ -147,17 +147,17 @@ func (c *Cursor) advance() {
 	if c.reverse {
 		c.backward(c.iter.Valid())
 	} else {
-		c.forward(c.iter.NextPrefix())
+		c.findVisibleForward(c.iter.NextPrefix())
 	}
 }
 
-// key returns the iterator's key after a move, or nil at the end.
-func (c *Cursor) key(moved bool) []byte {
+// keyAfterMove returns the iterator's key after a move, or nil at the end.
+func (c *Cursor) keyAfterMove(moved bool) []byte {
 	switch {
 	case c.err != nil:
 	case !moved:
 		c.err = c.iter.Error()
-	case !versioned(c.iter.Key()):
+	case !hasVersion(c.iter.Key()):
 		c.err = dberr.New(dberr.DataCorrupted, "stored key %x has no version", c.iter.Key())
 	default:
 		return c.iter.Key()
@@ -178,10 +178,10 @@ func (c *Cursor) loadVersion(k []byte) {
 	c.stored.version, c.valid = Version{TS: timestampOf(k), Value: val}, true
 }
 
-// forward finds the next prefix that has a version visible to the view.
-func (c *Cursor) forward(moved bool) {
+// findVisibleForward finds the next prefix that has a version visible to the view.
+func (c *Cursor) findVisibleForward(moved bool) {
 	c.valid = false
-	for k := c.key(moved); k != nil; k = c.key(c.iter.SeekGE(c.seekKey)) {
+	for k := c.keyAfterMove(moved); k != nil; k = c.keyAfterMove(c.iter.SeekGE(c.seekKey)) {
 		if timestampOf(k) <= c.view.ts {
 			c.stored.prefix = append(c.stored.prefix[:0], prefixOf(k)...)
 			c.loadVersion(k)
@@ -197,7 +197,7 @@ const steps = 8
 // backward is like forward in reverse order, where the oldest version of a prefix comes first.
 func (c *Cursor) backward(moved bool) {
 	c.valid = false
-	for k := c.key(moved); k != nil && !c.valid; {
+	for k := c.keyAfterMove(moved); k != nil && !c.valid; {
 		p := append(c.stored.prefix[:0], prefixOf(k)...)
 		c.stored.prefix = p
 		same := func() bool { return k != nil && bytes.Equal(prefixOf(k), p) }
@@ -205,21 +205,21 @@ func (c *Cursor) backward(moved bool) {
 			if timestampOf(k) <= c.view.ts {
 				c.loadVersion(k)
 			}
-			k = c.key(c.iter.Prev())
+			k = c.keyAfterMove(c.iter.Prev())
 		}
 		if same() {
 			c.seekKey = AppendVersion(c.seekKey[:0], p, c.view.ts)
-			if k = c.key(c.iter.SeekGE(c.seekKey)); same() {
+			if k = c.keyAfterMove(c.iter.SeekGE(c.seekKey)); same() {
 				c.loadVersion(k)
 			}
-			k = c.key(c.iter.SeekLT(c.seekKey[:split(c.seekKey)]))
+			k = c.keyAfterMove(c.iter.SeekLT(c.seekKey[:lenWithoutSuffix(c.seekKey)]))
 		}
 	}
 }
 
-// pick chooses the next prefix from the store, the layers and the areas. If several have it, the
+// pickNextPrefix chooses the next prefix from the store, the layers and the areas. If several have it, the
 // reader's own write wins, and otherwise the newest.
-func (c *Cursor) pick() bool {
+func (c *Cursor) pickNextPrefix() bool {
 	if c.err != nil {
 		return false
 	}

@@ -21,17 +21,17 @@ func FuzzKeys(f *testing.F) {
 				want = 1
 			}
 		}
-		if got := compare(ka, kb); got != want {
+		if got := compareKeys(ka, kb); got != want {
 			t.Fatalf("compare(%x, %x) = %d, want %d", ka, kb, got, want)
 		}
 		p, ts, ok := Parse(ka)
 		if !ok || ts != at || !bytes.Equal(p, pa) {
 			t.Fatalf("%x is taken apart to %x, %d, %v", ka, p, ts, ok)
 		}
-		if bare := AppendBare(nil, pa); compare(bare, ka) >= 0 || split(bare) != len(bare) {
+		if bare := AppendBare(nil, pa); compareKeys(bare, ka) >= 0 || lenWithoutSuffix(bare) != len(bare) {
 			t.Fatalf("the bare key of %x does not lie before its versions", pa)
 		}
-		if next := Comparer.ImmediateSuccessor(nil, AppendBare(nil, pa)); compare(next, ka) <= 0 {
+		if next := Comparer.ImmediateSuccessor(nil, AppendBare(nil, pa)); compareKeys(next, ka) <= 0 {
 			t.Fatalf("the successor of %x does not lie behind its versions", pa)
 		}
 	})

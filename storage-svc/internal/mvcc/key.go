@@ -146,24 +146,24 @@ func tableOf(prefix []byte) tableID { return tableID(prefix[4:headerLen]) }
 // tableID is a collection ID followed by an index ID.
 type tableID [8]byte
 
-// split returns the length of a key without its suffix.
-func split(key []byte) int {
+// lenWithoutSuffix returns the length of a key without its suffix.
+func lenWithoutSuffix(key []byte) int {
 	if n := len(key); n > 0 && int(key[n-1]) < n {
 		return n - int(key[n-1])
 	}
 	return len(key)
 }
 
-func compare(a, b []byte) int {
-	i, j := split(a), split(b)
+func compareKeys(a, b []byte) int {
+	i, j := lenWithoutSuffix(a), lenWithoutSuffix(b)
 	if c := bytes.Compare(a[:i], b[:j]); c != 0 {
 		return c
 	}
 	return bytes.Compare(a[i:], b[j:])
 }
 
-// versioned reports whether a stored key has a version.
-func versioned(key []byte) bool {
+// hasVersion reports whether a stored key has a version.
+func hasVersion(key []byte) bool {
 	return len(key) >= headerLen+tailLen && key[len(key)-1] == suffixLen
 }
 
@@ -180,13 +180,13 @@ func timestampOf(key []byte) uint64 {
 var Comparer = func() *pebble.Comparer {
 	c := *pebble.DefaultComparer
 	c.Name = "nodedb.mvcc.1"
-	c.Split = split
-	c.Compare = compare
+	c.Split = lenWithoutSuffix
+	c.Compare = compareKeys
 	c.Equal = bytes.Equal
 	c.ComparePointSuffixes = bytes.Compare
 	c.CompareRangeSuffixes = bytes.Compare
 	c.AbbreviatedKey = func(key []byte) uint64 {
-		return pebble.DefaultComparer.AbbreviatedKey(key[:split(key)])
+		return pebble.DefaultComparer.AbbreviatedKey(key[:lenWithoutSuffix(key)])
 	}
 	// The argument a is a key without a version, so its last byte is 0. Its successor must also end
 	// in 0.
@@ -257,7 +257,7 @@ func CollectionSpan(shard uint32, coll catalog.ID) (lower, upper []byte) {
 
 // Parse splits a stored key into its prefix and timestamp.
 func Parse(key []byte) (prefix []byte, ts uint64, ok bool) {
-	if !versioned(key) {
+	if !hasVersion(key) {
 		return nil, 0, false
 	}
 	return prefixOf(key), timestampOf(key), true

@@ -98,7 +98,7 @@ func (v *View) Get(prefix []byte) (Version, error) {
 		return Version{}, err
 	}
 	if len(v.areas) > 0 {
-		early, ok, err := v.early(prefix)
+		early, ok, err := v.newestSpilled(prefix)
 		if err != nil || early.Own {
 			return early, err
 		}
