@@ -26,7 +26,7 @@ func (pr *proposer) handleRaftResult(e *proposal, resp any, err error) {
 	if err != nil && s.lead.run == e.run && !e.orphan {
 		s.metrics.runsEnded.Inc()
 		s.log.Warn("proposal failed; ending the leader epoch", "shard", s.id, "term", e.run.Term, "error", err)
-		s.lead.restart()
+		s.lead.restartEpoch()
 	}
 	if e.orphan {
 		s.orphans.handleRaftResult(e, resp, err)
@@ -88,7 +88,7 @@ func (pr *proposer) complete(done []completion, a state.Applied) {
 		}
 		if !d.ok {
 			s.metrics.runsEnded.Inc()
-			s.lead.restart()
+			s.lead.restartEpoch()
 			return
 		}
 		e := pr.proposed[0]
@@ -106,13 +106,13 @@ func (pr *proposer) complete(done []completion, a state.Applied) {
 		}
 	}
 	if len(pr.queue) > 0 {
-		pr.kick()
+		pr.wakeLoop()
 	}
 }
 
-// unapplied returns a command that completes when every acknowledged write is applied, or nil if
+// unappliedBarrier returns a command that completes when every acknowledged write is applied, or nil if
 // they all are. A read of the newest state must wait for it.
-func (pr *proposer) unapplied() *command {
+func (pr *proposer) unappliedBarrier() *command {
 	if pr.committedIndex.Load() <= pr.appliedIndex.Load() {
 		return nil
 	}

@@ -72,8 +72,8 @@ func areaKey(shard, number uint32) []byte {
 	return binary.BigEndian.AppendUint32(mvcc.AppendSystem(make([]byte, 0, 20), shard, mvcc.SysSpillArea), number)
 }
 
-// read returns the area as seen by a reader of the writes up to sequence number last.
-func (a *area) read(shard uint32, last uint64) mvcc.SpillArea {
+// visibleUpTo returns the area as seen by a reader of the writes up to sequence number last.
+func (a *area) visibleUpTo(shard uint32, last uint64) mvcc.SpillArea {
 	return mvcc.SpillArea{Shard: shard, Number: a.number, Commit: a.commit, Last: last, Limits: a.limits}
 }
 

@@ -19,7 +19,7 @@ const backfillBytes = 4 << 20
 // backfill adds index entries for one batch of existing rows. If the request names a transaction,
 // that transaction has exclusive use of the table, and the backfill uses the rows that it sees.
 func (s *Shard) backfill(ctx context.Context, req *wire.ExecuteRequest, op *plan.BackfillIndex, sink func(*value.Batch) error) (*wire.ExecuteReply, error) {
-	t, err := s.table(ctx, op.Table)
+	t, err := s.tableFor(ctx, op.Table)
 	if err != nil {
 		return nil, err
 	}
@@ -57,7 +57,7 @@ func (s *Shard) backfill(ctx context.Context, req *wire.ExecuteRequest, op *plan
 	if err != nil {
 		return nil, err
 	}
-	c := s.env(ctx, req)
+	c := s.newExprContext(ctx, req)
 	w, err := t.Writer(op, s.id, c, req.Now)
 	if err != nil {
 		return nil, err
@@ -89,7 +89,7 @@ func (s *Shard) backfill(ctx context.Context, req *wire.ExecuteRequest, op *plan
 // because waiting for that row while holding locks on others could deadlock.
 func (s *Shard) backfillEach(ctx context.Context, req *wire.ExecuteRequest, t engine.Table, op *plan.BackfillIndex,
 	prefixes [][]byte, vshards []uint16) (reply *wire.ExecuteReply, err error) {
-	c := s.env(ctx, req)
+	c := s.newExprContext(ctx, req)
 	for i := range prefixes {
 		w, err := t.Writer(op, s.id, c, req.Now)
 		if err != nil {

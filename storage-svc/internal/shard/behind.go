@@ -14,9 +14,9 @@ import (
 	"nodedb.internal/storage-svc/internal/writebehind"
 )
 
-// applied returns a copy of the applied value of a keyspace key, or nil if there is none. It does
+// getApplied returns a copy of the applied value of a keyspace key, or nil if there is none. It does
 // not wait for writes, and may be called under Shard.mu.
-func (s *Shard) applied(key []byte) ([]byte, error) { return s.behind.Get(key) }
+func (s *Shard) getApplied(key []byte) ([]byte, error) { return s.behind.Get(key) }
 
 // writeBehind flushes the write-behind buffer. Afterwards, iterators over the store see everything
 // that was applied before the call, and possibly some keys of later entries. It must not be called
@@ -78,7 +78,7 @@ func (s *Shard) catchUp(to state.Applied) (caught bool, err error) {
 		case err != nil:
 			return false, err
 		}
-		if err := r.entry(&e); err != nil {
+		if err := r.replayEntry(&e); err != nil {
 			return false, fmt.Errorf("replay entry %d of shard %d: %w", i, s.id, err)
 		}
 		if r.batch.Len() >= writebehind.Portion || i == to.Index {
@@ -103,8 +103,8 @@ type replay struct {
 	batch *pebble.Batch
 }
 
-// entry replays one entry, or drops it by the same rules as fsm.apply.
-func (r *replay) entry(e *raft.Log) error {
+// replayEntry replays one entry, or drops it by the same rules as fsm.apply.
+func (r *replay) replayEntry(e *raft.Log) error {
 	if e.Type != raft.LogCommand {
 		return nil
 	}
@@ -122,7 +122,7 @@ func (r *replay) entry(e *raft.Log) error {
 	for len(ops) > 0 {
 		kind, key, val, rest, err := entry.NextOp(ops)
 		if err == nil {
-			err = r.op(kind, key, val)
+			err = r.replayOp(kind, key, val)
 		}
 		if err != nil {
 			return err
@@ -133,7 +133,7 @@ func (r *replay) entry(e *raft.Log) error {
 	return nil
 }
 
-func (r *replay) op(kind byte, key, val []byte) error {
+func (r *replay) replayOp(kind byte, key, val []byte) error {
 	switch {
 	case kind == entry.OpSet && writebehind.IsKeyspaceKey(key):
 		return r.batch.Set(key, val, nil)

@@ -273,7 +273,7 @@ func (y *story) probe(x *site) {
 	for range 20 {
 		coll, index, object, element := y.pick()
 		key := storyKey(x.id, coll, index, fmt.Sprintf("object %d/%d", object, element))
-		got, err := x.applied(key)
+		got, err := x.getApplied(key)
 		must(y.t, err)
 		if want := y.after[len(y.after)-1][string(key[4:])]; !bytes.Equal(got, []byte(want)) {
 			y.t.Fatalf("after entry %d: %q is read as %.12q, want %.12q", len(y.after)-1, key, got, want)

@@ -251,7 +251,7 @@ func TestKeysBehindInParts(t *testing.T) {
 	x := alone(t, testkit.NewDisk(1), nil)
 	key, val := storyKey(1, 30000, mvcc.Heads, "key"), mvcc.AppendValue(nil, 0, make([]byte, 3*x.wal.MaxEntry()))
 	must(t, x.proposer.proposeSeparately(t.Context(), x.lead.currentRun(), func(dst []byte) []byte { return entry.AppendSet(dst, key, val) }))
-	if got, err := alone(t, x.crash(), nil).applied(key); err != nil || len(got) != len(val) {
+	if got, err := alone(t, x.crash(), nil).getApplied(key); err != nil || len(got) != len(val) {
 		t.Fatalf("a crash leaves %d bytes of %d: %v", len(got), len(val), err)
 	}
 }

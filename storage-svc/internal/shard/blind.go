@@ -31,7 +31,7 @@ func (st *statement) canRespondEarly() (blind bool) {
 		if !ok || mvcc.IndexOf(u.prefix) != 0 {
 			continue
 		}
-		if applied, err := e.store().Get(u.prefix); err != nil || applied.Live(st.req.Now) != pending.Live(st.req.Now) {
+		if applied, err := e.storeView().Get(u.prefix); err != nil || applied.Live(st.req.Now) != pending.Live(st.req.Now) {
 			return false
 		}
 	}

@@ -7,12 +7,12 @@ import (
 	"nodedb.internal/services/schema/plan"
 )
 
-// bundled returns the statement for the first operation of a plan.Bundle, with the others linked
+// bundleStatements returns the statement for the first operation of a plan.Bundle, with the others linked
 // after it. They share one transaction, statement number and log entry.
-func (s *Shard) bundled(ctx context.Context, req *wire.ExecuteRequest, b *plan.Bundle) (first *statement, err error) {
+func (s *Shard) bundleStatements(ctx context.Context, req *wire.ExecuteRequest, b *plan.Bundle) (first *statement, err error) {
 	link := &first
 	for _, op := range b.Ops {
-		st, err := s.statement(ctx, req, op)
+		st, err := s.newStatement(ctx, req, op)
 		if err != nil {
 			return nil, err
 		}

@@ -48,7 +48,7 @@ func (cl *cleaner) raiseHorizon(ctx context.Context, ts uint64) (uint64, error) 
 		if ts <= cl.horizon {
 			return nil, cl.horizon, nil
 		}
-		ent, err := s.proposer.open()
+		ent, err := s.proposer.currentProposal()
 		if err != nil {
 			return nil, 0, err
 		}
@@ -81,16 +81,16 @@ func (cl *cleaner) appliedHorizon() (uint64, error) {
 // identical on all replicas. Unversioned keys that expired before the horizon are deleted through
 // the log instead, because a concurrent write may set them again.
 func (s *Shard) Collect(ctx context.Context, horizon uint64) error {
-	return s.cleaner.collect(ctx, horizon)
+	return s.cleaner.collectGarbage(ctx, horizon)
 }
 
-func (cl *cleaner) collect(ctx context.Context, horizon uint64) error {
+func (cl *cleaner) collectGarbage(ctx context.Context, horizon uint64) error {
 	lower, upper := mvcc.ShardSpan(cl.s.id)
 	c := collector{s: cl.s, horizon: horizon, next: lower, upper: upper}
 	for ctx.Err() == nil {
-		done, err := c.portion()
+		done, err := c.collectPortion()
 		if err == nil {
-			err = cl.expire(ctx, c.expired, c.expiredBy())
+			err = cl.deleteExpiredKeys(ctx, c.expired, c.expiredBy())
 		}
 		if err != nil || done {
 			return err
@@ -100,8 +100,8 @@ func (cl *cleaner) collect(ctx context.Context, horizon uint64) error {
 	return ctx.Err()
 }
 
-// expire deletes those of the keys that are still expired at the given time and are not locked.
-func (cl *cleaner) expire(ctx context.Context, prefixes [][]byte, by int64) error {
+// deleteExpiredKeys deletes those of the keys that are still expired at the given time and are not locked.
+func (cl *cleaner) deleteExpiredKeys(ctx context.Context, prefixes [][]byte, by int64) error {
 	if len(prefixes) == 0 {
 		return nil
 	}
@@ -126,7 +126,7 @@ func (cl *cleaner) tryExpire(prefixes [][]byte, by int64) (cmd *command, err err
 		if s.locks.Held(p) {
 			continue
 		}
-		v, err := e.newest(p)
+		v, err := e.newestVersion(p)
 		if err != nil {
 			return nil, err
 		}
@@ -134,11 +134,11 @@ func (cl *cleaner) tryExpire(prefixes [][]byte, by int64) (cmd *command, err err
 			continue
 		}
 		if ent == nil {
-			if ent, err = s.proposer.open(); err != nil {
+			if ent, err = s.proposer.currentProposal(); err != nil {
 				return nil, err
 			}
 		}
-		s.proposer.set(ent, p, mvcc.AppendTombstone(nil, v.VShard()), unversionedT, false)
+		s.proposer.addKeyWrite(ent, p, mvcc.AppendTombstone(nil, v.VShard()), unversionedT, false)
 	}
 	if ent == nil {
 		return nil, nil
@@ -185,7 +185,7 @@ func (c *collector) isStateful(key []byte) bool {
 	return c.stateful || writebehind.IsKeyspaceKey(key) // The catalog may not have a keyspace any more.
 }
 
-func (c *collector) portion() (done bool, err error) {
+func (c *collector) collectPortion() (done bool, err error) {
 	it, err := c.s.db.NewIter(&pebble.IterOptions{LowerBound: c.next, UpperBound: c.upper})
 	if err != nil {
 		return false, err

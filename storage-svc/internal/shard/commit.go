@@ -16,7 +16,7 @@ import (
 func (ot *openTxns) commit(ctx context.Context, tx *txn, req *wire.ExecuteRequest) (*wire.ExecuteReply, error) {
 	s := ot.s
 	for {
-		fresh, err := s.fetch(ctx)
+		fresh, err := s.fetchTimestamp(ctx)
 		if err != nil {
 			return nil, err
 		}
@@ -29,7 +29,7 @@ func (ot *openTxns) commit(ctx context.Context, tx *txn, req *wire.ExecuteReques
 			return nil, waitErr
 		}
 		if err == nil && !wrote {
-			err = s.lead.confirm(ctx, run)
+			err = s.lead.confirmLeadership(ctx, run)
 		}
 		if err == nil {
 			reply.Applied, reply.Term = max(s.proposer.appliedIndex.Load(), s.proposer.committedIndex.Load()), s.proposer.appliedTerm.Load()
@@ -42,7 +42,7 @@ func (ot *openTxns) tryCommit(tx *txn, req *wire.ExecuteRequest, fresh uint64) (
 	s := ot.s
 	s.mu.Lock()
 	defer s.mu.Unlock()
-	if err := s.lead.check(req); err != nil {
+	if err := s.lead.checkRequest(req); err != nil {
 		return nil, nil, false, false, err
 	}
 	e := eval{s: s}
@@ -63,11 +63,11 @@ func (ot *openTxns) tryCommit(tx *txn, req *wire.ExecuteRequest, fresh uint64) (
 	if !ok {
 		return nil, nil, false, true, nil
 	}
-	if err := s.outcomes.admit(req.Idempotency); err != nil {
+	if err := s.outcomes.rejectDuplicate(req.Idempotency); err != nil {
 		ot.drop(tx)
 		return nil, nil, false, false, err
 	}
-	if err := s.floors.validate(tx); err != nil {
+	if err := s.floors.validateTxn(tx); err != nil {
 		ot.drop(tx)
 		return nil, s.proposer.whenApplied(e.dep), false, false, err
 	}
@@ -78,13 +78,13 @@ func (ot *openTxns) tryCommit(tx *txn, req *wire.ExecuteRequest, fresh uint64) (
 	}
 	writes := tx.writes()
 	if tx.area == nil && len(writes) == 0 && len(others) == 0 {
-		s.stamps.use(fresh)
+		s.stamps.recordRead(fresh)
 		dep := max(e.dep, tx.dep)
 		ot.drop(tx)
 		return reply, s.proposer.whenApplied(dep), false, false, nil
 	}
 	defer s.lead.restartOnPanic()
-	ent, err := s.proposer.open()
+	ent, err := s.proposer.currentProposal()
 	if err != nil {
 		return nil, nil, false, false, err
 	}
@@ -95,12 +95,12 @@ func (ot *openTxns) tryCommit(tx *txn, req *wire.ExecuteRequest, fresh uint64) (
 		writes = tx.writes() // Only unversioned writes remain.
 	}
 	for _, w := range writes {
-		s.proposer.set(ent, w.prefix, w.val, ts, w.versioned)
+		s.proposer.addKeyWrite(ent, w.prefix, w.val, ts, w.versioned)
 	}
-	s.proposer.stamp(ent, ts)
+	s.proposer.recordTimestamp(ent, ts)
 	reply.CommitTS, reply.Affected = ts, tx.affected
 	if !tx.implicit {
-		s.records.set(ent, tx.ID, tx.anchor, ts, others)
+		s.records.addCommitRecord(ent, tx.ID, tx.anchor, ts, others)
 	}
 	rows := tx.rows
 	if tx.Statements > 1 || len(others) > 0 { // One request's rows may be only a part of the client's result.
@@ -126,7 +126,7 @@ func (ot *openTxns) commitOp(ctx context.Context, req *wire.ExecuteRequest, op *
 	if tx == nil && done == nil {
 		// A later leader may have committed the transaction. Finding no trace of it proves that it is
 		// lost only if this replica is still the leader.
-		if err := s.lead.confirm(ctx, run); err != nil {
+		if err := s.lead.confirmLeadership(ctx, run); err != nil {
 			return nil, err
 		}
 		return nil, errTxnLost()
@@ -153,7 +153,7 @@ func (ot *openTxns) findCommit(req *wire.ExecuteRequest, op *plan.Commit) (*txn,
 	s := ot.s
 	s.mu.Lock()
 	defer s.mu.Unlock()
-	if err := s.lead.check(req); err != nil {
+	if err := s.lead.checkRequest(req); err != nil {
 		return nil, nil, nil, err
 	}
 	e := eval{s: s}
@@ -162,7 +162,7 @@ func (ot *openTxns) findCommit(req *wire.ExecuteRequest, op *plan.Commit) (*txn,
 		return nil, nil, nil, err
 	}
 	if o != wire.NoOutcome {
-		r := s.reply()
+		r := s.newReply()
 		r.Outcome, r.CommitTS = o, ts
 		return nil, r, s.proposer.whenApplied(e.dep), nil
 	}

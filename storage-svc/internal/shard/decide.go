@@ -40,15 +40,15 @@ func (b *recordWatchers) init() {
 	b.asked = map[plan.TxnID]inquiry{}
 }
 
-// fail wakes all waiting requests so that they retry, and resets the state.
-func (b *recordWatchers) fail() {
+// wakeAllAndReset wakes all waiting requests so that they retry, and resets the state.
+func (b *recordWatchers) wakeAllAndReset() {
 	for _, ch := range b.waiting {
 		close(ch)
 	}
 	b.init()
 }
 
-func (b *recordWatchers) wait(id plan.TxnID) <-chan struct{} {
+func (b *recordWatchers) watchRecord(id plan.TxnID) <-chan struct{} {
 	ch := b.waiting[id]
 	if ch == nil {
 		ch = make(chan struct{})
@@ -57,7 +57,7 @@ func (b *recordWatchers) wait(id plan.TxnID) <-chan struct{} {
 	return ch
 }
 
-func (b *recordWatchers) decided(id plan.TxnID) {
+func (b *recordWatchers) notifyDecided(id plan.TxnID) {
 	if ch := b.waiting[id]; ch != nil {
 		close(ch)
 		delete(b.waiting, id)
@@ -68,9 +68,9 @@ func (b *recordWatchers) decided(id plan.TxnID) {
 
 func (b *recordWatchers) renew(id plan.TxnID, t time.Time) { b.renewed[id] = t }
 
-// record returns the outcome of a transaction whose primary shard this is. It also sees pending
+// lookupOutcome returns the outcome of a transaction whose primary shard this is. It also sees pending
 // records. Caller holds Shard.mu.
-func (rc *records) record(id plan.TxnID, anchor uint16) (wire.Outcome, uint64, error) {
+func (rc *records) lookupOutcome(id plan.TxnID, anchor uint16) (wire.Outcome, uint64, error) {
 	e := eval{s: rc.s}
 	o, ts, err := rc.recordOver(&e, id, anchor)
 	return o, ts, errors.Join(err, e.close())
@@ -78,7 +78,7 @@ func (rc *records) record(id plan.TxnID, anchor uint16) (wire.Outcome, uint64, e
 
 // recordOver is like lookupOutcome, but notes in e which pending entry the result depends on.
 func (rc *records) recordOver(e *eval, id plan.TxnID, anchor uint16) (wire.Outcome, uint64, error) {
-	b, err := e.system(recordKey(rc.s.id, anchor, id))
+	b, err := e.getSystem(recordKey(rc.s.id, anchor, id))
 	if err != nil || b == nil {
 		return wire.NoOutcome, 0, err
 	}
@@ -92,11 +92,11 @@ func (rc *records) recordOver(e *eval, id plan.TxnID, anchor uint16) (wire.Outco
 	return wire.Committed, commit, nil
 }
 
-// set adds a transaction's commit record to an entry. Caller holds Shard.mu.
-func (rc *records) set(ent *proposal, id plan.TxnID, anchor uint16, commit uint64, participants []uint16) {
+// addCommitRecord adds a transaction's commit record to an entry. Caller holds Shard.mu.
+func (rc *records) addCommitRecord(ent *proposal, id plan.TxnID, anchor uint16, commit uint64, participants []uint16) {
 	s := rc.s
 	s.proposer.setSystem(ent, recordKey(s.id, anchor, id), appendRecord(nil, commit, max(commit, s.stamps.maxRead, s.stamps.issued), participants))
-	ent.then = append(ent.then, func() { rc.watchers.decided(id) })
+	ent.then = append(ent.then, func() { rc.watchers.notifyDecided(id) })
 }
 
 // decide records the outcome of a transaction whose primary shard this is. The first recorded
@@ -108,7 +108,7 @@ func (rc *records) decide(ctx context.Context, req *wire.ExecuteRequest, op *pla
 		// An abort carries no timestamp. Without a fresh one, its record would look as old as the
 		// shard's last write, and could be removed before a delayed Decide arrives.
 		var err error
-		if fresh, err = s.fetch(ctx); err != nil {
+		if fresh, err = s.fetchTimestamp(ctx); err != nil {
 			return nil, err
 		}
 	}
@@ -126,10 +126,10 @@ func (rc *records) tryDecide(req *wire.ExecuteRequest, op *plan.Decide, fresh ui
 	s := rc.s
 	s.mu.Lock()
 	defer s.mu.Unlock()
-	if err := s.lead.check(req); err != nil {
+	if err := s.lead.checkRequest(req); err != nil {
 		return nil, nil, err
 	}
-	s.stamps.learn(fresh)
+	s.stamps.recordIssued(fresh)
 	e := eval{s: s}
 	defer func() { err = errors.Join(err, e.close()) }()
 	o, ts, err := rc.recordOver(&e, op.Txn, op.Primary)
@@ -141,7 +141,7 @@ func (rc *records) tryDecide(req *wire.ExecuteRequest, op *plan.Decide, fresh ui
 	}
 	commit := op.Commit
 	reply = &wire.ExecuteReply{Outcome: wire.Committed, CommitTS: commit}
-	if commit != 0 && s.outcomes.admit(req.Idempotency) != nil {
+	if commit != 0 && s.outcomes.rejectDuplicate(req.Idempotency) != nil {
 		commit = 0 // The statement was already reported as not executed.
 	}
 	p := s.prepared.byID[op.Txn]
@@ -149,18 +149,18 @@ func (rc *records) tryDecide(req *wire.ExecuteRequest, op *plan.Decide, fresh ui
 		return nil, nil, dberr.New(dberr.Internal, "commit timestamp %d is below a participant's minimum commit timestamp %d", commit, p.minCommit)
 	}
 	defer s.lead.restartOnPanic()
-	ent, err := s.proposer.open()
+	ent, err := s.proposer.currentProposal()
 	if err != nil {
 		return nil, nil, err
 	}
 	if commit == 0 {
 		reply.Outcome, reply.CommitTS = wire.Aborted, 0
 	} else {
-		s.proposer.stamp(ent, commit)
+		s.proposer.recordTimestamp(ent, commit)
 		reply.Affected = op.Affected
 		s.outcomes.remember(ent, req.Idempotency, reply, nil)
 	}
-	rc.set(ent, op.Txn, op.Primary, commit, op.Participants)
+	rc.addCommitRecord(ent, op.Txn, op.Primary, commit, op.Participants)
 	if p != nil {
 		s.prepared.applyOutcome(ent, p, commit)
 	} else if tx := s.txns.byID[op.Txn]; tx != nil {
@@ -187,7 +187,7 @@ func (rc *records) inquire(ctx context.Context, req *wire.ExecuteRequest, op *pl
 			return nil, err
 		}
 		if decided == nil {
-			if err := s.lead.confirm(ctx, run); err != nil {
+			if err := s.lead.confirmLeadership(ctx, run); err != nil {
 				return nil, err
 			}
 			reply.Applied, reply.Term = s.proposer.appliedIndex.Load(), s.proposer.appliedTerm.Load()
@@ -208,7 +208,7 @@ func (rc *records) tryInquire(req *wire.ExecuteRequest, op *plan.Inquire) (*wire
 	s := rc.s
 	s.mu.Lock()
 	defer s.mu.Unlock()
-	if err := s.lead.check(req); err != nil {
+	if err := s.lead.checkRequest(req); err != nil {
 		return nil, nil, nil, err
 	}
 	e := eval{s: s}
@@ -224,7 +224,7 @@ func (rc *records) tryInquire(req *wire.ExecuteRequest, op *plan.Inquire) (*wire
 		rc.watchers.asked[op.Txn] = inquiry{op.Primary, now()}
 	}
 	if op.Wait {
-		return nil, nil, rc.watchers.wait(op.Txn), nil
+		return nil, nil, rc.watchers.watchRecord(op.Txn), nil
 	}
 	reply.Outcome = wire.Pending
 	return reply, nil, nil, nil

@@ -129,8 +129,8 @@ func (d *drain) rejects(born int64) bool {
 	}
 }
 
-// check wakes awaitEmpty if no transaction is open. Caller holds Shard.mu.
-func (d *drain) check() {
+// signalIfEmpty wakes awaitEmpty if no transaction is open. Caller holds Shard.mu.
+func (d *drain) signalIfEmpty() {
 	if d.emptied == nil {
 		return
 	}

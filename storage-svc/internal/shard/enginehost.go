@@ -24,8 +24,8 @@ type engineHost struct {
 	entry  uint64 // the number of the last log entry with such writes; guarded by Shard.mu
 }
 
-// leads returns an error once the leader epoch has ended. Caller holds Shard.mu.
-func (h *engineHost) leads() error {
+// checkLeader returns an error once the leader epoch has ended. Caller holds Shard.mu.
+func (h *engineHost) checkLeader() error {
 	if ld := &h.s.lead; !ld.ready || h.state.host != h {
 		return ld.errNotLeader()
 	}
@@ -36,13 +36,13 @@ func (h *engineHost) Now() int64   { return h.s.clock.now() }
 func (h *engineHost) Space() error { return h.s.checkDiskSpace(plan.Writes) }
 
 func (h *engineHost) Collections() []*catalog.Collection {
-	_ = h.s.clock.check(h.s.ctx, h.s) // If this fails, the clock is only late.
+	_ = h.s.clock.correctAfterJump(h.s.ctx, h.s) // If this fails, the clock is only late.
 	h.s.mu.Lock()
 	defer h.s.mu.Unlock()
 	return h.state.collections()
 }
 
-func (h *engineHost) Applied(key []byte) ([]byte, error)    { return h.s.applied(key) }
+func (h *engineHost) Applied(key []byte) ([]byte, error)    { return h.s.getApplied(key) }
 func (h *engineHost) WriteBehind(ctx context.Context) error { return h.s.writeBehind(ctx) }
 
 func (h *engineHost) Iterate(lower, upper []byte) (*pebble.Iterator, error) {
@@ -52,7 +52,7 @@ func (h *engineHost) Iterate(lower, upper []byte) (*pebble.Iterator, error) {
 func (h *engineHost) AwaitApplied(ctx context.Context) error {
 	s := h.s
 	s.mu.Lock()
-	err, cmd := h.leads(), s.proposer.whenAllApplied()
+	err, cmd := h.checkLeader(), s.proposer.whenAllApplied()
 	s.mu.Unlock()
 	if err != nil {
 		return err
@@ -75,14 +75,14 @@ func (h *engineHost) Discard() {
 	}
 }
 
-// add moves the buffered writes into a log entry. Caller holds Shard.mu, and leads.
-func (h *engineHost) add(p engine.Proposal) (*proposal, error) {
+// addToProposal moves the buffered writes into a log entry. Caller holds Shard.mu, and leads.
+func (h *engineHost) addToProposal(p engine.Proposal) (*proposal, error) {
 	if p.Check != nil {
 		if err := p.Check(); err != nil {
 			return nil, err
 		}
 	}
-	ent, err := h.s.proposer.open()
+	ent, err := h.s.proposer.currentProposal()
 	if err != nil {
 		return nil, err
 	}
@@ -102,11 +102,11 @@ func (h *engineHost) Propose(p engine.Proposal) error {
 	}
 	h.s.mu.Lock()
 	defer h.s.mu.Unlock()
-	if err := h.leads(); err != nil {
+	if err := h.checkLeader(); err != nil {
 		return err
 	}
-	_, err := h.add(p)
-	h.s.proposer.kick()
+	_, err := h.addToProposal(p)
+	h.s.proposer.wakeLoop()
 	return err
 }
 
@@ -124,10 +124,10 @@ func (h *engineHost) LockedPrefixes(collection, index catalog.ID) [][]byte {
 	return h.s.locks.KeysUnder(header)
 }
 
-// undecided returns the transactions that have prepared writes to a collection. Caller holds Shard.mu.
-func (h *engineHost) undecided(id catalog.ID) (ps []*prepared) {
+// undecidedTxns returns the transactions that have prepared writes to a collection. Caller holds Shard.mu.
+func (h *engineHost) undecidedTxns(id catalog.ID) (ps []*prepared) {
 	for _, p := range h.s.prepared.byID {
-		if p.ending == 0 && p.concerns(id) {
+		if p.ending == 0 && p.touchesCollection(id) {
 			ps = append(ps, p)
 		}
 	}
@@ -138,20 +138,20 @@ func (h *engineHost) Undecided(id catalog.ID, abort bool) bool {
 	s := h.s
 	s.mu.Lock()
 	defer s.mu.Unlock()
-	if abort && h.leads() == nil {
+	if abort && h.checkLeader() == nil {
 		for _, tx := range s.txns.byID {
 			if _, uses := tx.tables[id]; uses {
 				s.txns.abort(tx)
 			}
 		}
 	}
-	return len(h.undecided(id)) > 0
+	return len(h.undecidedTxns(id)) > 0
 }
 
 func (h *engineHost) AwaitPrepared(ctx context.Context, id catalog.ID) error {
 	s := h.s
 	s.mu.Lock()
-	undecided, err := h.undecided(id), h.leads()
+	undecided, err := h.undecidedTxns(id), h.checkLeader()
 	s.mu.Unlock()
 	if err != nil {
 		return err

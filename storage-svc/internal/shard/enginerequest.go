@@ -36,16 +36,16 @@ func (r *engineRequest) RequireLocks(prefixes [][]byte)  { r.locks = prefixes }
 func (r *engineRequest) AwaitsApply() bool               { return r.cmd != nil && !r.cmd.durable }
 func (r *engineRequest) Park()                           { r.host.s.metrics.Parked.Add(1) }
 func (r *engineRequest) Unpark()                         { r.host.s.metrics.Parked.Add(-1) }
-func (r *engineRequest) Reply() *wire.ExecuteReply       { return r.host.s.reply() }
+func (r *engineRequest) Reply() *wire.ExecuteReply       { return r.host.s.newReply() }
 
 // check verifies leadership, the idempotency key, the locks and the minimum schema version. Caller
 // holds Shard.mu.
 func (r *engineRequest) check(s *Shard) error {
-	if err := s.lead.check(r.req); err != nil {
+	if err := s.lead.checkRequest(r.req); err != nil {
 		return err
 	}
 	if r.idempotent {
-		if err := s.outcomes.admit(r.req.Idempotency); err != nil {
+		if err := s.outcomes.rejectDuplicate(r.req.Idempotency); err != nil {
 			return err
 		}
 	}
@@ -54,7 +54,7 @@ func (r *engineRequest) check(s *Shard) error {
 			return errTxnLost()
 		}
 	}
-	return s.floors.check(r.table.ID, r.table.Version)
+	return s.floors.checkPlanVersion(r.table.ID, r.table.Version)
 }
 
 func (r *engineRequest) Propose(p engine.Proposal) error {
@@ -64,7 +64,7 @@ func (r *engineRequest) Propose(p engine.Proposal) error {
 	h, s := r.host, r.host.s
 	s.mu.Lock()
 	defer s.mu.Unlock()
-	if err := h.leads(); err != nil {
+	if err := h.checkLeader(); err != nil {
 		return err
 	}
 	if err := r.check(s); err != nil {
@@ -79,7 +79,7 @@ func (r *engineRequest) Propose(p engine.Proposal) error {
 		}
 		return nil
 	}
-	ent, err := h.add(p)
+	ent, err := h.addToProposal(p)
 	if err != nil {
 		return err
 	}
@@ -106,10 +106,10 @@ func (r *engineRequest) RecordIdempotencyKey() error {
 	s := r.host.s
 	s.mu.Lock()
 	defer s.mu.Unlock()
-	if err := cmp.Or(r.host.leads(), r.check(s)); err != nil {
+	if err := cmp.Or(r.host.checkLeader(), r.check(s)); err != nil {
 		return err
 	}
-	ent, err := s.proposer.open()
+	ent, err := s.proposer.currentProposal()
 	if err != nil {
 		return err
 	}
@@ -123,7 +123,7 @@ func (r *engineRequest) Confirm(ctx context.Context, err error) error {
 	s, cmd, wrote := r.host.s, r.cmd, r.wrote && r.idempotent
 	r.cmd, r.wrote = nil, false
 	if err != nil {
-		s.proposer.kick() // Earlier steps may have proposed writes.
+		s.proposer.wakeLoop() // Earlier steps may have proposed writes.
 		return r.Fail(err)
 	}
 	if err := s.proposer.waitFor(ctx, cmd, wrote); err != nil || wrote {
@@ -137,14 +137,14 @@ func (r *engineRequest) Confirm(ctx context.Context, err error) error {
 	}
 	s.mu.Lock()
 	defer s.mu.Unlock()
-	return r.host.leads()
+	return r.host.checkLeader()
 }
 
 func (r *engineRequest) Fail(err error) error {
 	s := r.host.s
 	s.mu.Lock()
 	defer s.mu.Unlock()
-	if lost := r.host.leads(); lost != nil {
+	if lost := r.host.checkLeader(); lost != nil {
 		return lost
 	}
 	if errors.Is(err, engine.ErrStopped) {
@@ -155,9 +155,9 @@ func (r *engineRequest) Fail(err error) error {
 
 func (r *engineRequest) Write(ctx context.Context) (*wire.ExecuteReply, error) {
 	if r.sink == nil {
-		return r.host.s.write(ctx, r.req, nil)
+		return r.host.s.executeWrite(ctx, r.req, nil)
 	}
-	return r.host.s.write(ctx, r.req, r.Send)
+	return r.host.s.executeWrite(ctx, r.req, r.Send)
 }
 
 func (r *engineRequest) WriteWith(ctx context.Context, w engine.Writer) (*wire.ExecuteReply, error) {
@@ -176,7 +176,7 @@ func (r *engineRequest) UndoWrite() {
 
 func (r *engineRequest) Uncommitted(ctx context.Context) ([]*mvcc.Layer, error) {
 	s := r.host.s
-	o, err := s.reads.own(r.req)
+	o, err := s.reads.ownWrites(r.req)
 	if err != nil {
 		return nil, err
 	}

@@ -37,8 +37,8 @@ func newEngineStates(s *Shard, runtimes []engines.Runtime) (all engineStates) {
 	return all
 }
 
-// of returns the element for an engine, or nil if the engine is not stateful.
-func (all engineStates) of(name catalog.Engine) *engineState {
+// stateFor returns the element for an engine, or nil if the engine is not stateful.
+func (all engineStates) stateFor(name catalog.Engine) *engineState {
 	for _, e := range all {
 		if e.runtime.Name == name {
 			return e
@@ -81,8 +81,8 @@ func (all engineStates) endRun() {
 	}
 }
 
-// forget reports to the running engines that the keys of a collection are being removed. Caller holds Shard.mu.
-func (all engineStates) forget(id catalog.ID) {
+// forgetCollection reports to the running engines that the keys of a collection are being removed. Caller holds Shard.mu.
+func (all engineStates) forgetCollection(id catalog.ID) {
 	for _, e := range all {
 		if e.host == nil {
 			continue
@@ -122,7 +122,7 @@ func (e *engineState) start(lostUntil time.Time) *engineHost {
 func (e *engineState) execute(ctx context.Context, req *wire.ExecuteRequest, a *plan.About, sink func(*value.Batch) error, interrupted func() error) (*wire.ExecuteReply, error) {
 	s, r := e.s, &engineRequest{req: req, table: a.Table, sink: sink, interrupted: interrupted}
 	if a.Class != plan.AwaitsOutcome {
-		t, err := s.table(ctx, a.Table)
+		t, err := s.tableFor(ctx, a.Table)
 		if err != nil {
 			return nil, err
 		}
@@ -131,7 +131,7 @@ func (e *engineState) execute(ctx context.Context, req *wire.ExecuteRequest, a *
 			return nil, err
 		}
 	}
-	if err := s.clock.check(ctx, s); err != nil {
+	if err := s.clock.correctAfterJump(ctx, s); err != nil {
 		return nil, err
 	}
 	if err := e.admit(r, a.Class); err != nil {

@@ -11,7 +11,9 @@ import (
 	"nodedb.internal/storage-svc/internal/mvcc"
 )
 
-func (r *engineRequest) Env(ctx context.Context) *expr.Ctx { return r.host.s.env(ctx, r.req) }
+func (r *engineRequest) Env(ctx context.Context) *expr.Ctx {
+	return r.host.s.newExprContext(ctx, r.req)
+}
 
 func (r *engineRequest) Budget() *exec.Budget {
 	return r.host.s.opts.Memory.Budget(r.host.s.cfg.WorkMem)
@@ -23,7 +25,7 @@ func (r *engineRequest) ResolveCommitted(ctx context.Context) error {
 		return nil
 	}
 	s.mu.Lock()
-	undecided := r.host.undecided(r.table.ID)
+	undecided := r.host.undecidedTxns(r.table.ID)
 	s.mu.Unlock()
 	_, err := s.prepared.fetchOutcomes(ctx, undecided, false)
 	return err
@@ -38,7 +40,7 @@ func (r *engineRequest) awaitResolved(ctx context.Context) error {
 	s.mu.Lock()
 	var last uint64
 	for _, p := range s.prepared.byID {
-		if p.ending > last && p.concerns(r.table.ID) {
+		if p.ending > last && p.touchesCollection(r.table.ID) {
 			last = p.ending
 		}
 	}
@@ -56,7 +58,7 @@ func (r *engineRequest) earlierStatements() ([]*mvcc.Layer, error) {
 		before.Txn.Statement--
 		req = &before
 	}
-	own, err := r.host.s.reads.own(req)
+	own, err := r.host.s.reads.ownWrites(req)
 	return own.layers[:min(1, len(own.layers))], err
 }
 
@@ -75,7 +77,7 @@ func (r *engineRequest) View(ctx context.Context) (*mvcc.View, error) {
 	if err := r.awaitResolved(ctx); err != nil {
 		return nil, err
 	}
-	if err := s.proposer.waitFor(ctx, s.proposer.unapplied(), false); err != nil {
+	if err := s.proposer.waitFor(ctx, s.proposer.unappliedBarrier(), false); err != nil {
 		return nil, err
 	}
 	view := mvcc.NewView(s.db, mvcc.Newest, layers...)
@@ -83,7 +85,7 @@ func (r *engineRequest) View(ctx context.Context) (*mvcc.View, error) {
 		return nil, err
 	}
 	s.mu.Lock()
-	err = cmp.Or(r.check(s), r.host.leads())
+	err = cmp.Or(r.check(s), r.host.checkLeader())
 	s.mu.Unlock()
 	if err != nil {
 		return nil, errors.Join(err, view.Close())

@@ -46,10 +46,10 @@ func TestPartsOfAnEntry(t *testing.T) {
 		t.Fatalf("all parts: %v, %v, %d bytes", ok, whole, len(p.ops))
 	}
 	p = parts{}
-	if ok, _ := feed(&p, 1, 2); ok || p.pending() {
+	if ok, _ := feed(&p, 1, 2); ok || p.hasPending() {
 		t.Fatal("parts without the first were taken")
 	}
-	if ok, _ := feed(&p, 0, 2); ok || p.pending() {
+	if ok, _ := feed(&p, 0, 2); ok || p.hasPending() {
 		t.Fatal("a missing part was not detected")
 	}
 	if ok, whole := feed(&p, append([]int{0, 1}, all...)...); !ok || !whole || !bytes.Equal(p.ops, ops) {

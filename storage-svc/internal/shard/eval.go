@@ -87,12 +87,12 @@ func (e *eval) Unlock(prefix []byte, gone bool) {
 // Settled returns the row at a prefix if no holder of its lock has written it or is prepared.
 func (e *eval) Settled(prefix []byte) (mvcc.Version, bool, error) {
 	for _, h := range e.s.locks.Holders(prefix) {
-		wrote, err := e.wrote(h.Owner().Txn, prefix)
+		wrote, err := e.hasWritten(h.Owner().Txn, prefix)
 		if err != nil || wrote || e.s.prepared.byID[h.Owner().ID] != nil {
 			return mvcc.Version{}, false, err
 		}
 	}
-	v, err := e.newest(prefix)
+	v, err := e.newestVersion(prefix)
 	return v, err == nil, err
 }
 
@@ -100,7 +100,7 @@ func (e *eval) Settled(prefix []byte) (mvcc.Version, bool, error) {
 // have committed another version, or if the version is newer than the snapshot.
 func (e *eval) Committed(prefix []byte) (mvcc.Version, bool, error) {
 	if e.tx != nil {
-		if wrote, err := e.wrote(e.tx, prefix); err != nil || wrote {
+		if wrote, err := e.hasWritten(e.tx, prefix); err != nil || wrote {
 			return mvcc.Version{}, false, err
 		}
 	}
@@ -109,33 +109,33 @@ func (e *eval) Committed(prefix []byte) (mvcc.Version, bool, error) {
 			return mvcc.Version{}, false, nil
 		}
 	}
-	v, err := e.newest(prefix)
+	v, err := e.newestVersion(prefix)
 	return v, err == nil && (e.Snapshot() == 0 || v.TS <= e.Snapshot()), err
 }
 
 // Get returns the newest version of a prefix.
 func (e *eval) Get(prefix []byte) (mvcc.Version, error) {
 	if e.tx != nil {
-		if v, ok, err := e.own(prefix); ok || err != nil {
+		if v, ok, err := e.ownWrite(prefix); ok || err != nil {
 			return v, err
 		}
-	} else if w := e.find(prefix); w != nil {
+	} else if w := e.findWrite(prefix); w != nil {
 		return mvcc.Version{Value: w.val, Own: true}, nil
 	}
-	return e.newest(prefix)
+	return e.newestVersion(prefix)
 }
 
-// newest returns the pending write at a prefix if there is one, and otherwise the stored version.
-func (e *eval) newest(prefix []byte) (mvcc.Version, error) {
+// newestVersion returns the pending write at a prefix if there is one, and otherwise the stored version.
+func (e *eval) newestVersion(prefix []byte) (mvcc.Version, error) {
 	if v, ok := e.s.proposer.pending.Get(prefix); ok {
 		e.dep = max(e.dep, v.Number)
 		return v, nil
 	}
-	return e.store().Get(prefix)
+	return e.storeView().Get(prefix)
 }
 
-// store returns a view of the newest state without the pending writes.
-func (e *eval) store() *mvcc.View {
+// storeView returns a view of the newest state without the pending writes.
+func (e *eval) storeView() *mvcc.View {
 	if e.view == nil {
 		e.view = mvcc.NewView(e.s.db, mvcc.Newest)
 		if len(e.s.areas.committed) > 0 {
@@ -147,13 +147,13 @@ func (e *eval) store() *mvcc.View {
 	return e.view
 }
 
-// own returns the transaction's own write at a prefix.
-func (e *eval) own(prefix []byte) (mvcc.Version, bool, error) {
+// ownWrite returns the transaction's own write at a prefix.
+func (e *eval) ownWrite(prefix []byte) (mvcc.Version, bool, error) {
 	v, ok := e.tx.getInMemory(prefix)
 	if ok || e.tx.area == nil {
 		return v, ok, nil
 	}
-	w, ok, err := e.store().SpilledWrite(e.tx.wholeArea(), prefix, false)
+	w, ok, err := e.storeView().SpilledWrite(e.tx.wholeArea(), prefix, false)
 	return w.Version, ok, err
 }
 
@@ -165,8 +165,8 @@ func (e *eval) secondView() *mvcc.View {
 	return e.aside
 }
 
-// wrote reports whether a transaction has written a prefix.
-func (e *eval) wrote(tx *txn, prefix []byte) (bool, error) {
+// hasWritten reports whether a transaction has written a prefix.
+func (e *eval) hasWritten(tx *txn, prefix []byte) (bool, error) {
 	if _, ok := tx.getInMemory(prefix); ok || tx.area == nil {
 		return ok, nil
 	}
@@ -202,7 +202,7 @@ func (e *eval) Put(prefix, val []byte) {
 		e.tx.put(prefix, val)
 		return
 	}
-	if w := e.find(prefix); w != nil {
+	if w := e.findWrite(prefix); w != nil {
 		w.val = val
 		return
 	}
@@ -218,7 +218,7 @@ func (e *eval) Put(prefix, val []byte) {
 	}
 }
 
-func (e *eval) find(prefix []byte) *write {
+func (e *eval) findWrite(prefix []byte) *write {
 	if e.index != nil {
 		if i, ok := e.index[string(prefix)]; ok {
 			return &e.writes[i]
@@ -236,14 +236,14 @@ func (e *eval) find(prefix []byte) *write {
 // Wrote reports whether this statement has written the prefix.
 func (e *eval) Wrote(prefix []byte) bool {
 	if e.tx == nil {
-		return e.find(prefix) != nil
+		return e.findWrite(prefix) != nil
 	}
 	if v, ok := e.tx.getInMemory(prefix); ok || e.tx.area == nil || e.tx.area.latest < e.tx.Current {
-		return ok && v.TS == e.tx.sequence()
+		return ok && v.TS == e.tx.statementSequence()
 	}
 	w, ok, err := e.secondView().SpilledWrite(e.tx.wholeArea(), prefix, false)
 	e.err = errors.Join(e.err, err)
-	return ok && w.Version.TS == e.tx.sequence()
+	return ok && w.Version.TS == e.tx.statementSequence()
 }
 
 // Snapshot returns the transaction's snapshot.
@@ -286,8 +286,8 @@ func errTxnLost() error {
 		WithDetail("The shard's leader changed, or the transaction's gateway did not renew it in time.")
 }
 
-// system reads a system key, including pending writes. It returns nil if the key does not exist.
-func (e *eval) system(key []byte) ([]byte, error) {
+// getSystem reads a system key, including pending writes. It returns nil if the key does not exist.
+func (e *eval) getSystem(key []byte) ([]byte, error) {
 	if v, ok := e.s.proposer.pending.Get(key); ok {
 		e.dep = max(e.dep, v.Number)
 		if !v.Exists() {

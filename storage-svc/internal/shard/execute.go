@@ -53,7 +53,7 @@ func (s *Shard) ExecuteInterruptible(ctx context.Context, req *wire.ExecuteReque
 	}
 	switch op := req.Op.(type) {
 	case *plan.Truncate:
-		t, err := s.table(ctx, op.Table)
+		t, err := s.tableFor(ctx, op.Table)
 		if err != nil {
 			return nil, err
 		}
@@ -64,7 +64,7 @@ func (s *Shard) ExecuteInterruptible(ctx context.Context, req *wire.ExecuteReque
 		case catalog.Building:
 			return s.cleaner.purge(ctx, req, lower, upper, op.Table)
 		}
-		return s.write(ctx, req, sink)
+		return s.executeWrite(ctx, req, sink)
 	case *plan.DropIndex:
 		if err := s.cleaner.checkIndexUnused(ctx, op.Collection, op.Index); err != nil {
 			return nil, err
@@ -72,7 +72,7 @@ func (s *Shard) ExecuteInterruptible(ctx context.Context, req *wire.ExecuteReque
 		lower, upper := mvcc.IndexSpan(s.id, op.Collection, op.Index, nil, nil)
 		return s.cleaner.purge(ctx, req, lower, upper, plan.Table{})
 	case *plan.Owners:
-		return s.reads.owners(ctx, req, op, sink)
+		return s.reads.readKeyOwners(ctx, req, op, sink)
 	case *plan.DropKeys:
 		if err := s.cleaner.checkKeysUnused(op.Keys); err != nil {
 			return nil, err
@@ -81,17 +81,17 @@ func (s *Shard) ExecuteInterruptible(ctx context.Context, req *wire.ExecuteReque
 		return s.cleaner.purge(ctx, req, lower, upper, plan.Table{})
 	case *plan.DrawValues:
 		s.leases.grant(op.Table.ID, op.Gateway)
-		return s.write(ctx, req, sink)
+		return s.executeWrite(ctx, req, sink)
 	case *plan.ReadSequence:
 		return s.leases.readSequence(ctx, req, op, sink)
 	case *plan.SetSequence:
 		return s.leases.setSequence(ctx, req, op, sink)
 	case *plan.Size:
-		return s.size(ctx, req, op, sink)
+		return s.serveSize(ctx, req, op, sink)
 	case *plan.Statistics:
 		return s.statistics.serve(ctx, req, op, sink)
 	case *plan.BackfillKeys:
-		return s.write(ctx, req, sink)
+		return s.executeWrite(ctx, req, sink)
 	case *plan.BackfillIndex:
 		return s.backfill(ctx, req, op, sink)
 	case *plan.Prepare:
@@ -107,7 +107,7 @@ func (s *Shard) ExecuteInterruptible(ctx context.Context, req *wire.ExecuteReque
 	case *plan.Settle:
 		return s.outcomes.resolveOutcome(ctx, req, op, sink)
 	case *plan.Locking:
-		return s.locking(ctx, req, op, sink)
+		return s.executeLocking(ctx, req, op, sink)
 	case *plan.Renew:
 		return s.txns.renew(req, op)
 	case *plan.Release:
@@ -116,7 +116,7 @@ func (s *Shard) ExecuteInterruptible(ctx context.Context, req *wire.ExecuteReque
 		return s.floors.raise(ctx, req, op)
 	}
 	a := req.Op.About()
-	if e := s.engines.of(a.Engine); e != nil {
+	if e := s.engines.stateFor(a.Engine); e != nil {
 		return e.execute(ctx, req, &a, client, interrupted)
 	}
 	switch a.Class {
@@ -126,7 +126,7 @@ func (s *Shard) ExecuteInterruptible(ctx context.Context, req *wire.ExecuteReque
 		}
 		return s.reads.read(ctx, req, sink)
 	case plan.Locks, plan.Writes, plan.Removes:
-		return s.write(ctx, req, sink)
+		return s.executeWrite(ctx, req, sink)
 	}
 	return nil, dberr.New(dberr.FeatureNotSupported, "operation %T is not supported by storage", req.Op)
 }

@@ -45,7 +45,7 @@ func (fl *floors) raise(ctx context.Context, req *wire.ExecuteRequest, op *plan.
 	if err := s.prepared.awaitEnd(ctx, run, before); err != nil {
 		return nil, err
 	}
-	return s.reply(), nil
+	return s.newReply(), nil
 }
 
 // awaitOlder waits until no open transaction is left that the new minimum version would abort, or
@@ -83,18 +83,18 @@ func (fl *floors) tryRaise(req *wire.ExecuteRequest, op *plan.Floor) (run state.
 	s := fl.s
 	s.mu.Lock()
 	defer s.mu.Unlock()
-	if err := s.lead.check(req); err != nil {
+	if err := s.lead.checkRequest(req); err != nil {
 		return run, nil, nil, err
 	}
 	for _, p := range s.prepared.byID {
-		if p.ending == 0 && p.concerns(op.Collection) {
+		if p.ending == 0 && p.touchesCollection(op.Collection) {
 			before = append(before, p)
 		}
 	}
 	if fl.of[op.Collection] >= op.Version {
 		return s.lead.run, s.proposer.whenAllApplied(), before, nil
 	}
-	ent, err := s.proposer.open()
+	ent, err := s.proposer.currentProposal()
 	if err != nil {
 		return run, nil, nil, err
 	}
@@ -129,28 +129,28 @@ func (fl *floors) set(ent *proposal, id catalog.ID, version uint32) {
 	fl.of[id] = version
 }
 
-// applied records a minimum version that the state machine has applied.
-func (fl *floors) applied(id catalog.ID, version uint32) {
+// recordApplied records a minimum version that the state machine has applied.
+func (fl *floors) recordApplied(id catalog.ID, version uint32) {
 	fl.s.mu.Lock()
 	defer fl.s.mu.Unlock()
 	fl.of[id] = max(fl.of[id], version)
 }
 
-// check rejects a plan that is older than the collection's minimum version. Caller holds Shard.mu.
-func (fl *floors) check(id catalog.ID, version uint32) error {
+// checkPlanVersion rejects a plan that is older than the collection's minimum version. Caller holds Shard.mu.
+func (fl *floors) checkPlanVersion(id catalog.ID, version uint32) error {
 	if version < fl.of[id] {
 		return fl.s.errAltered(id)
 	}
 	return nil
 }
 
-// validate rejects a transaction that has written under a schema version below the minimum. It need
+// validateTxn rejects a transaction that has written under a schema version below the minimum. It need
 // not check that the rows that the transaction evaluated are unchanged. The transaction holds their
 // locks, which are lost only together with the write buffer (docs/internals/decisions/005). Caller
 // holds Shard.mu.
-func (fl *floors) validate(tx *txn) error {
+func (fl *floors) validateTxn(tx *txn) error {
 	for id, v := range tx.tables {
-		if err := fl.check(id, v); err != nil {
+		if err := fl.checkPlanVersion(id, v); err != nil {
 			return err
 		}
 	}

@@ -270,7 +270,7 @@ func TestAFloorComesAfterWhatIsInFlight(t *testing.T) {
 		runtime.Gosched()
 	}
 	s.proposer.proposing.Unlock()
-	s.proposer.kick()
+	s.proposer.wakeLoop()
 	for _, r := range raised {
 		if err := <-r; err != nil {
 			t.Fatal(err)

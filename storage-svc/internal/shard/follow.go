@@ -62,7 +62,7 @@ func (rd *reads) trackSystemWrite(kind mvcc.System, key, val []byte, set bool) {
 		}
 	case mvcc.SysMinVersion:
 		rd.undecided.begin()
-		rd.s.floors.applied(catalog.ID(binary.BigEndian.Uint32(key)), binary.BigEndian.Uint32(val))
+		rd.s.floors.recordApplied(catalog.ID(binary.BigEndian.Uint32(key)), binary.BigEndian.Uint32(val))
 	}
 }
 
@@ -124,7 +124,7 @@ func (rd *reads) followerView(ctx context.Context, req *wire.ExecuteRequest, tab
 	case rd.undecided.changes.Load() != n:
 		err = s.lead.errNotLeader()
 	default:
-		err = s.floors.check(table.ID, table.Version)
+		err = s.floors.checkPlanVersion(table.ID, table.Version)
 	}
 	if err != nil {
 		return nil, errors.Join(err, view.Close())

@@ -56,7 +56,7 @@ func (p *parts) add(h entry.Header, ops []byte, index uint64) (ok, whole bool) {
 	return true, h.Last
 }
 
-func (p *parts) pending() bool { return p.next > 0 }
+func (p *parts) hasPending() bool { return p.next > 0 }
 
 // wasApplied is the state machine's response for an entry that it has applied.
 const wasApplied = applied(true)
@@ -98,7 +98,7 @@ func (f *fsm) ApplyBatch(entries []*raft.Log) []any {
 				f.resp[i] = wasApplied
 			}
 		}
-		if !f.parts.pending() {
+		if !f.parts.hasPending() {
 			f.applied.Index, f.applied.Term = e.Index, e.Term
 		}
 	}
@@ -106,7 +106,7 @@ func (f *fsm) ApplyBatch(entries []*raft.Log) []any {
 		f.s.proposer.complete(f.done, f.applied)
 		return f.resp[:len(entries)]
 	}
-	if err := f.write(b); err != nil {
+	if err := f.writeBatch(b); err != nil {
 		f.s.fatal(fmt.Errorf("apply entries to shard %d: %w", f.s.id, err))
 		return f.resp[:len(entries)]
 	}
@@ -114,8 +114,8 @@ func (f *fsm) ApplyBatch(entries []*raft.Log) []any {
 	return f.resp[:len(entries)]
 }
 
-// write adds the applied position to b and writes it to the store.
-func (f *fsm) write(b *pebble.Batch) error {
+// writeBatch adds the applied position to b and writes it to the store.
+func (f *fsm) writeBatch(b *pebble.Batch) error {
 	if f.split != nil {
 		if err := f.split.mirrorWrites(b); err != nil {
 			return err
@@ -125,7 +125,7 @@ func (f *fsm) write(b *pebble.Batch) error {
 	if err := b.Set(f.key, f.applied.Append(nil), nil); err != nil {
 		return err
 	}
-	f.s.statistics.cache.count(b)
+	f.s.statistics.cache.countChanges(b)
 	if err := f.s.db.Apply(b, pebble.NoSync); err != nil {
 		return err
 	}
@@ -133,9 +133,9 @@ func (f *fsm) write(b *pebble.Batch) error {
 	return nil
 }
 
-// move converts a part of a spill area into row versions. It is always the first operation of its
+// moveSpilled converts a part of a spill area into row versions. It is always the first operation of its
 // entry.
-func (f *fsm) move(b *pebble.Batch, lower, val []byte) error {
+func (f *fsm) moveSpilled(b *pebble.Batch, lower, val []byte) error {
 	a, upper, err := entry.DecodeMove(f.s.id, lower, val)
 	if err != nil {
 		return err
@@ -152,7 +152,7 @@ func (f *fsm) flush(b *pebble.Batch) error {
 	if b.Empty() && !f.s.behind.Open() {
 		return nil
 	}
-	if err := f.write(b); err != nil {
+	if err := f.writeBatch(b); err != nil {
 		return err
 	}
 	b.Reset()
@@ -197,7 +197,7 @@ func (f *fsm) apply(b *pebble.Batch, e *raft.Log) (ok bool, err error) {
 		if err != nil {
 			return false, err
 		}
-		if err := f.op(b, h, first, kind, key, val); err != nil {
+		if err := f.applyOp(b, h, first, kind, key, val); err != nil {
 			return false, err
 		}
 		ops = rest
@@ -208,9 +208,9 @@ func (f *fsm) apply(b *pebble.Batch, e *raft.Log) (ok bool, err error) {
 	return true, nil
 }
 
-// op adds one operation to b or to the write-behind buffer. first is the log index at which its
+// applyOp adds one operation to b or to the write-behind buffer. first is the log index at which its
 // entry begins.
-func (f *fsm) op(b *pebble.Batch, h entry.Header, first uint64, kind byte, key, val []byte) error {
+func (f *fsm) applyOp(b *pebble.Batch, h entry.Header, first uint64, kind byte, key, val []byte) error {
 	if kind == entry.OpOutcome {
 		kind = entry.OpSet
 		f.key = mvcc.AppendBare(f.key[:0], outcomeKey(f.s.id, [16]byte(key)))
@@ -233,13 +233,13 @@ func (f *fsm) op(b *pebble.Batch, h entry.Header, first uint64, kind byte, key, 
 	case entry.OpDeleteRange:
 		return b.DeleteRange(key, val, nil)
 	case entry.OpMove:
-		return f.move(b, key, val)
+		return f.moveSpilled(b, key, val)
 	case entry.OpSplit:
 		return f.beginSplit(b, val)
 	case entry.OpCopy:
 		return f.copyOut(b, key, val)
 	case entry.OpCut:
-		return f.cut(b, h.MaxTS)
+		return f.finishSplit(b, h.MaxTS)
 	}
 	return nil
 }

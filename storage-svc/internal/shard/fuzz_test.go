@@ -156,14 +156,14 @@ func FuzzOutcome(f *testing.F) {
 		{sequence: 2<<32 + 1, aborted: true},
 		{sequence: 5, affected: 1, rows: rows},
 	} {
-		f.Add(o.append(nil))
+		f.Add(o.appendEncoded(nil))
 	}
 	f.Fuzz(func(t *testing.T, data []byte) {
 		o, err := decodeOutcome(data)
 		if err != nil {
 			return
 		}
-		again, err := decodeOutcome(o.append(nil))
+		again, err := decodeOutcome(o.appendEncoded(nil))
 		if err != nil || again.sequence != o.sequence || again.aborted != o.aborted || again.affected != o.affected || (again.rows == nil) != (o.rows == nil) {
 			t.Fatalf("%+v becomes %+v, %v", o, again, err)
 		}

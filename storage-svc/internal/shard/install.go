@@ -63,7 +63,7 @@ func (f *fsm) Restore(r io.Reader) error {
 	if err != nil {
 		return fmt.Errorf("install the state of shard %d: %w", f.s.id, err)
 	}
-	if err := f.restored(a); err != nil {
+	if err := f.resetAfterSnapshot(a); err != nil {
 		if f.s.ctx.Err() == nil {
 			f.s.fatal(err) // The previous state cannot be restored.
 		}
@@ -73,8 +73,8 @@ func (f *fsm) Restore(r io.Reader) error {
 	return nil
 }
 
-// restored resets the state machine after a snapshot was installed.
-func (f *fsm) restored(a state.Applied) (err error) {
+// resetAfterSnapshot resets the state machine after a snapshot was installed.
+func (f *fsm) resetAfterSnapshot(a state.Applied) (err error) {
 	b := f.s.db.NewBatch()
 	defer b.Close()
 	// The data of the new shards was derived from the previous state.

@@ -9,9 +9,9 @@ import (
 	"nodedb.internal/services/schema/plan"
 )
 
-// janitor periodically cleans up transactions whose gateway is gone, and intents whose outcome was
+// runJanitor periodically cleans up transactions whose gateway is gone, and intents whose outcome was
 // never delivered.
-func (s *Shard) janitor(ctx context.Context) {
+func (s *Shard) runJanitor(ctx context.Context) {
 	every := min(500*time.Millisecond, max(5*time.Millisecond, s.cfg.RecoverAfter/4))
 	for {
 		select {
@@ -61,6 +61,6 @@ func (s *Shard) expireClaims(passed time.Duration) {
 	s.mu.Lock()
 	defer s.mu.Unlock()
 	if s.lead.ready {
-		s.lockManager.expire(passed)
+		s.lockManager.expireLeases(passed)
 	}
 }

@@ -25,8 +25,8 @@ type leaderState struct {
 	news   chan struct{} // closed and replaced when ready or leader changes
 }
 
-// wait waits until fits returns true. It calls fits under Shard.mu after each leadership change.
-func (ld *leaderState) wait(ctx context.Context, fits func() bool) error {
+// waitUntil waits until fits returns true. It calls fits under Shard.mu after each leadership change.
+func (ld *leaderState) waitUntil(ctx context.Context, fits func() bool) error {
 	s := ld.s
 	for {
 		s.mu.Lock()
@@ -117,7 +117,7 @@ func (ld *leaderState) beginRun(term uint64) error {
 	if err != nil || run == (state.LeaderEpoch{}) {
 		return err
 	}
-	loaded, err := ld.load()
+	loaded, err := ld.loadState()
 	if err != nil {
 		return err
 	}
@@ -131,8 +131,8 @@ func (ld *leaderState) beginRun(term uint64) error {
 	if ld.ready || ld.term != term || ld.run != run || s.ctx.Err() != nil {
 		return nil // Another call was faster, so the loaded state may be stale.
 	}
-	s.stamps.learn(ts)
-	s.stamps.use(ts)
+	s.stamps.recordIssued(ts)
+	s.stamps.recordRead(ts)
 	ld.adopt(loaded)
 	ld.ready = true
 	s.leases.beginRun()
@@ -189,12 +189,12 @@ func (ld *leaderState) endRun() {
 	s.lockManager.close()
 	s.lockManager = newLockManager(s, nil)
 	s.txns.endRun()
-	s.records.watchers.fail()
+	s.records.watchers.wakeAllAndReset()
 }
 
-// restart ends a leader epoch in which a proposal has failed, and starts the next one if this
+// restartEpoch ends a leader epoch in which a proposal has failed, and starts the next one if this
 // replica was serving. Caller holds Shard.mu.
-func (ld *leaderState) restart() {
+func (ld *leaderState) restartEpoch() {
 	ld.endRun()
 	if ld.ready {
 		ld.ready = false
@@ -210,9 +210,9 @@ func (ld *leaderState) updateEpoch(a state.Applied) {
 	}
 }
 
-// check rejects a request if this replica is not a ready leader or the request has another
+// checkRequest rejects a request if this replica is not a ready leader or the request has another
 // placement epoch. Caller holds Shard.mu.
-func (ld *leaderState) check(req *wire.ExecuteRequest) error {
+func (ld *leaderState) checkRequest(req *wire.ExecuteRequest) error {
 	if req.Epoch < ld.epoch || ld.ready && req.Epoch > ld.epoch {
 		return dberr.New(dberr.ShardMoved, "shard %d is at epoch %d, not %d", ld.s.id, ld.epoch, req.Epoch)
 	}
@@ -229,10 +229,10 @@ func (ld *leaderState) currentRun() state.LeaderEpoch {
 	return ld.run
 }
 
-// confirm verifies with a quorum that this replica was the leader, and therefore had the newest
+// confirmLeadership verifies with a quorum that this replica was the leader, and therefore had the newest
 // state, when it evaluated something in the given leader epoch. It also fails if the replica has
 // lost and regained leadership since then.
-func (ld *leaderState) confirm(ctx context.Context, run state.LeaderEpoch) error {
+func (ld *leaderState) confirmLeadership(ctx context.Context, run state.LeaderEpoch) error {
 	s := ld.s
 	if err := s.group.Confirm(ctx); err != nil {
 		return err

@@ -50,16 +50,16 @@ func (c *leaderClock) set(asked time.Time, fresh uint64, anew bool) {
 	c.ahead.Store(day - base)
 }
 
-// check sets the clock again if the wall clock has jumped ahead. This happens because the monotonic
+// correctAfterJump sets the clock again if the wall clock has jumped ahead. This happens because the monotonic
 // clock stops while a machine sleeps.
-func (c *leaderClock) check(ctx context.Context, s *Shard) error {
+func (c *leaderClock) correctAfterJump(ctx context.Context, s *Shard) error {
 	if base := c.base.Load(); base == 0 || baseOfDay()-base-c.ahead.Load() < int64(clockSlack) {
 		return nil
 	}
 	ctx, cancel := context.WithTimeout(ctx, 5*time.Second)
 	defer cancel()
 	asked := clock.Now()
-	fresh, err := s.fetch(ctx)
+	fresh, err := s.fetchTimestamp(ctx)
 	if err == nil {
 		c.set(asked, fresh, false)
 	}

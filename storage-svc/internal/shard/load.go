@@ -25,9 +25,9 @@ type loaded struct {
 	claims   []lock.Request
 }
 
-// load reads the spill areas, prepare records, minimum schema versions, horizon, granted table
+// loadState reads the spill areas, prepare records, minimum schema versions, horizon, granted table
 // locks and the last outcome of each idempotency session.
-func (ld *leaderState) load() (*loaded, error) {
+func (ld *leaderState) loadState() (*loaded, error) {
 	s := ld.s
 	l := &loaded{
 		prepared: map[plan.TxnID]*prepared{}, floors: map[catalog.ID]uint32{}, outcomes: map[[16]byte]lastOutcome{},

@@ -16,9 +16,9 @@ import (
 // claimsInRow is the number of locks that are packed into one row of a response.
 const claimsInRow = 1024
 
-// locking executes plan.Locking. It responds once all of the lock manager's changes so far are in
+// executeLocking executes plan.Locking. It responds once all of the lock manager's changes so far are in
 // the log and leadership is confirmed.
-func (s *Shard) locking(ctx context.Context, req *wire.ExecuteRequest, op *plan.Locking, sink func(*value.Batch) error) (*wire.ExecuteReply, error) {
+func (s *Shard) executeLocking(ctx context.Context, req *wire.ExecuteRequest, op *plan.Locking, sink func(*value.Batch) error) (*wire.ExecuteReply, error) {
 	s.mu.Lock()
 	run := s.lead.run
 	answer, err := s.lockManager.execute(ctx, req, op)
@@ -30,7 +30,7 @@ func (s *Shard) locking(ctx context.Context, req *wire.ExecuteRequest, op *plan.
 	if err := s.proposer.waitFor(ctx, stored, false); err != nil {
 		return nil, err
 	}
-	if err := s.lead.confirm(ctx, run); err != nil {
+	if err := s.lead.confirmLeadership(ctx, run); err != nil {
 		return nil, err
 	}
 	if err != nil {
@@ -43,20 +43,20 @@ func (s *Shard) locking(ctx context.Context, req *wire.ExecuteRequest, op *plan.
 			return nil, err
 		}
 	}
-	return s.reply(), nil
+	return s.newReply(), nil
 }
 
 // execute executes one request to the lock manager. Caller holds Shard.mu, which is released during
 // waits.
 func (k *lockManager) execute(ctx context.Context, req *wire.ExecuteRequest, op *plan.Locking) (answer []lock.Request, err error) {
-	if err := k.s.lead.check(req); err != nil {
+	if err := k.s.lead.checkRequest(req); err != nil {
 		return nil, err
 	}
 	switch op.Verb {
 	case lock.Acquire, lock.Try:
 		return k.acquire(ctx, op)
 	case lock.Watch:
-		return k.watch(ctx, op)
+		return k.watchAnnounced(ctx, op)
 	case lock.Impose:
 		for _, c := range op.Requests {
 			if k.grantImmediately(c) == nil {
@@ -93,7 +93,7 @@ func (k *lockManager) acquire(ctx context.Context, op *plan.Locking) ([]lock.Req
 		return nil, err
 	}
 	if err := k.await(ctx, c.decided, op.Wait, true); err != nil {
-		if k.leads() && k.claims[c.ID] == c && c.Waits != 0 {
+		if k.isLeader() && k.claims[c.ID] == c && c.Waits != 0 {
 			k.remove(c)
 		}
 		return nil, err
@@ -104,7 +104,7 @@ func (k *lockManager) acquire(ctx context.Context, op *plan.Locking) ([]lock.Req
 	return nil, nil
 }
 
-func (k *lockManager) watch(ctx context.Context, op *plan.Locking) (answer []lock.Request, err error) {
+func (k *lockManager) watchAnnounced(ctx context.Context, op *plan.Locking) (answer []lock.Request, err error) {
 	g := k.grantImmediately(lock.Request{ID: op.Requests[0].ID, Key: gateways})
 	g.acknowledged = map[uint64]bool{}
 	for _, number := range op.IDs {
@@ -124,7 +124,7 @@ func (k *lockManager) watch(ctx context.Context, op *plan.Locking) (answer []loc
 	return answer, nil
 }
 
-func (k *lockManager) leads() bool { return k.s.lead.ready && k.s.lockManager == k }
+func (k *lockManager) isLeader() bool { return k.s.lead.ready && k.s.lockManager == k }
 
 // await releases Shard.mu until an event occurs or a timeout expires. A request that waits for
 // other sessions gives up its capacity slot first.
@@ -147,7 +147,7 @@ func (k *lockManager) await(ctx context.Context, event <-chan struct{}, most tim
 		}
 	}
 	k.s.mu.Lock()
-	if !k.leads() {
+	if !k.isLeader() {
 		return k.s.lead.errNotLeader()
 	}
 	return err

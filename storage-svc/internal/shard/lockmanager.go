@@ -52,7 +52,7 @@ var gateways = lock.Key{Space: lock.Gateway}
 func newLockManager(s *Shard, stored []lock.Request) *lockManager {
 	k := &lockManager{s: s, claims: map[uint64]*lockRequest{}, queues: map[lock.Key]*lockQueue{}, announced: map[uint64]*lockRequest{}, news: make(chan struct{})}
 	for i := range stored {
-		c, l := k.add(stored[i])
+		c, l := k.addRequest(stored[i])
 		k.addHolder(l, c)
 	}
 	return k
@@ -68,8 +68,8 @@ func (k *lockManager) close() {
 	close(k.news)
 }
 
-// add registers a lock request. The caller must add it to the holders or the queue of its key.
-func (k *lockManager) add(of lock.Request) (*lockRequest, *lockQueue) {
+// addRequest registers a lock request. The caller must add it to the holders or the queue of its key.
+func (k *lockManager) addRequest(of lock.Request) (*lockRequest, *lockQueue) {
 	c := &lockRequest{Request: of, decided: make(chan struct{})}
 	k.claims[c.ID] = c
 	if c.Announced() {
@@ -95,22 +95,22 @@ func (k *lockManager) addHolder(l *lockQueue, c *lockRequest) {
 
 func (k *lockManager) grant(l *lockQueue, c *lockRequest) {
 	k.addHolder(l, c)
-	k.store(c, wire.PackLockRequests([]lock.Request{c.Request}))
+	k.persistLock(c, wire.PackLockRequests([]lock.Request{c.Request}))
 }
 
-// store writes a granted lock to the log. A nil val deletes it.
-func (k *lockManager) store(c *lockRequest, val []byte) {
+// persistLock writes a granted lock to the log. A nil val deletes it.
+func (k *lockManager) persistLock(c *lockRequest, val []byte) {
 	if c.Volatile {
 		return
 	}
 	s := k.s
-	ent, err := s.proposer.open()
+	ent, err := s.proposer.currentProposal()
 	if err != nil { // The queue is full, but this small write must not fail.
 		ent = s.proposer.openSeparate(func(dst []byte) []byte { return dst })
 	}
 	s.proposer.setQuiet(ent, binary.BigEndian.AppendUint64(mvcc.AppendSystem(nil, s.id, mvcc.SysLock), c.ID), val)
 	k.entry = ent.number
-	s.proposer.linger(ent)
+	s.proposer.proposeSoon(ent)
 }
 
 func (k *lockManager) endWait(c *lockRequest) {
@@ -127,7 +127,7 @@ func (k *lockManager) enqueue(op *plan.Locking) (*lockRequest, error) {
 	if len(k.claims) >= lock.MaxRequests {
 		return nil, dberr.New(dberr.OutOfMemory, "out of shared memory").WithDetail("The cluster has %d locks.", len(k.claims))
 	}
-	c, l := k.add(op.Requests[0])
+	c, l := k.addRequest(op.Requests[0])
 	c.Waits, c.try, c.txn, c.born = now().UnixMicro(), op.Verb == lock.Try, op.Txn, op.StartTime
 	if c.txn == (plan.TxnID{}) {
 		binary.BigEndian.PutUint64(c.txn[:], c.ID)
@@ -147,7 +147,7 @@ func (k *lockManager) grantImmediately(of lock.Request) *lockRequest {
 	if l := k.queues[of.Key]; l != nil && slices.ContainsFunc(l.holders, func(h *lockRequest) bool { return h.Conflicts(&of) }) {
 		return nil
 	}
-	c, l := k.add(of)
+	c, l := k.addRequest(of)
 	k.grant(l, c)
 	k.grantWaiting(c.Key)
 	return c
@@ -157,7 +157,7 @@ func (k *lockManager) grantImmediately(of lock.Request) *lockRequest {
 func (k *lockManager) remove(c *lockRequest) {
 	l := k.queues[c.Key]
 	l.remove(c)
-	k.forget(c)
+	k.forgetRequest(c)
 	if k.grantWaiting(c.Key); c.Key == gateways {
 		k.regrantAnnounced()
 	}
@@ -168,7 +168,7 @@ func (l *lockQueue) remove(c *lockRequest) {
 	l.holders, l.queue = slices.DeleteFunc(l.holders, is), slices.DeleteFunc(l.queue, is)
 }
 
-func (k *lockManager) forget(c *lockRequest) {
+func (k *lockManager) forgetRequest(c *lockRequest) {
 	delete(k.claims, c.ID)
 	if c.Announced() {
 		delete(k.announced, c.number)
@@ -177,7 +177,7 @@ func (k *lockManager) forget(c *lockRequest) {
 	if c.Waits != 0 {
 		k.endWait(c)
 	} else {
-		k.store(c, nil)
+		k.persistLock(c, nil)
 	}
 }
 
@@ -193,7 +193,7 @@ func (k *lockManager) grantWaiting(key lock.Key) {
 			k.grant(l, c)
 		case len(on) > 0 && c.try:
 			c.refusal = dberr.New(dberr.LockNotAvailable, "could not obtain lock")
-			k.forget(c)
+			k.forgetRequest(c)
 		default:
 			l.queue = append(l.queue, c)
 			k.reportWait(c, on)
@@ -312,10 +312,10 @@ func (k *lockManager) breakCycle(w *claimWait) {
 	k.grantWaiting(c.Key)
 }
 
-// expire removes the locks and requests whose leases were not renewed. It adds up the intervals
+// expireLeases removes the locks and requests whose leases were not renewed. It adds up the intervals
 // passed by the caller instead of reading the clock, so that clients have time to renew after this
 // process was paused.
-func (k *lockManager) expire(passed time.Duration) {
+func (k *lockManager) expireLeases(passed time.Duration) {
 	for _, c := range k.claims {
 		if c.sinceRenewal += passed; c.sinceRenewal > lock.Lease && !k.isLiveGateway(c) {
 			k.remove(c)

@@ -23,7 +23,7 @@ func TestLockTableWaitsForASilentGatewayWhileItLives(t *testing.T) {
 	}
 	for _, lives := range []bool{true, false} {
 		gateway.sinceRenewal, s.opts.IsAlive = lock.Lease, func(string) bool { return lives }
-		if k.expire(lock.RenewEvery); (c.Waits != 0) != lives {
+		if k.expireLeases(lock.RenewEvery); (c.Waits != 0) != lives {
 			t.Errorf("the gateway lives: %v; the lock waits: %v", lives, !lives)
 		}
 	}

@@ -9,8 +9,8 @@ import (
 	"nodedb.internal/storage-svc/internal/shard/entry"
 )
 
-// move converts a committed area into row versions in the background. Caller holds Shard.mu.
-func (ea *spillAreas) move(a *area) {
+// startMove converts a committed area into row versions in the background. Caller holds Shard.mu.
+func (ea *spillAreas) startMove(a *area) {
 	s := ea.s
 	if a.moving || a.entry != 0 {
 		return
@@ -29,7 +29,7 @@ func (ea *spillAreas) move(a *area) {
 
 func (ea *spillAreas) moveAll(a *area) error {
 	s := ea.s
-	from := a.read(s.id, mvcc.Everything)
+	from := a.visibleUpTo(s.id, mvcc.Everything)
 	if a.resume == nil {
 		a.resume, _ = from.Bounds()
 	}
@@ -74,9 +74,9 @@ func (ea *spillAreas) movePart(a *area, from *mvcc.SpillArea, upper []byte, last
 	return cmd, nil
 }
 
-// moving returns a channel that is closed when a committed area that may contain rows of a
+// moveDone returns a channel that is closed when a committed area that may contain rows of a
 // collection is fully converted. It returns nil if there is no such area. Caller holds Shard.mu.
-func (ea *spillAreas) moving(coll catalog.ID) <-chan struct{} {
+func (ea *spillAreas) moveDone(coll catalog.ID) <-chan struct{} {
 	for _, a := range ea.committed {
 		if a.colls[coll] || len(a.colls) == 0 {
 			return a.removed

@@ -46,7 +46,7 @@ func (ot *openTxns) begin(req *wire.ExecuteRequest, implicit bool) (*txn, error)
 	// Only the primary shard can have a commit record. Other shards skip the lookup, which costs as
 	// much as reading a row.
 	if d := s.opts.Catalog.Current().ShardOf(req.Txn.Primary); !implicit && (d == nil || d.ID == s.id) {
-		if o, _, err := s.records.record(id, req.Txn.Primary); err != nil {
+		if o, _, err := s.records.lookupOutcome(id, req.Txn.Primary); err != nil {
 			return nil, err
 		} else if o != wire.NoOutcome { // The statement arrived after the transaction ended.
 			return nil, dberr.New(dberr.SerializationFailure, "the transaction has already ended")
@@ -63,7 +63,7 @@ func (ot *openTxns) begin(req *wire.ExecuteRequest, implicit bool) (*txn, error)
 // drop discards an unprepared transaction and releases its locks. Caller holds Shard.mu.
 func (ot *openTxns) drop(tx *txn) {
 	if ot.byID[tx.ID] == tx {
-		ot.leave(tx)
+		ot.removeFromOpen(tx)
 	}
 	ot.s.areas.removeArea(tx)
 	ot.s.locks.Release(&tx.Owner)
@@ -75,8 +75,8 @@ func (ot *openTxns) abort(tx *txn) {
 	ot.drop(tx)
 }
 
-// leave removes a transaction from the set of open ones. Caller holds Shard.mu.
-func (ot *openTxns) leave(tx *txn) {
+// removeFromOpen removes a transaction from the set of open ones. Caller holds Shard.mu.
+func (ot *openTxns) removeFromOpen(tx *txn) {
 	delete(ot.byID, tx.ID)
 	ot.notifyEnded()
 }
@@ -98,7 +98,7 @@ func (ot *openTxns) tryRelease(req *wire.ExecuteRequest, op *plan.Release) (repl
 	s := ot.s
 	s.mu.Lock()
 	defer s.mu.Unlock()
-	if err := s.lead.check(req); err != nil {
+	if err := s.lead.checkRequest(req); err != nil {
 		return nil, nil, err
 	}
 	tx := ot.byID[op.Txn]
@@ -118,7 +118,7 @@ func (ot *openTxns) tryRelease(req *wire.ExecuteRequest, op *plan.Release) (repl
 			return nil, nil, err
 		}
 	}
-	return s.reply(), nil, nil
+	return s.newReply(), nil, nil
 }
 
 // renew keeps open transactions from expiring.
@@ -126,7 +126,7 @@ func (ot *openTxns) renew(req *wire.ExecuteRequest, op *plan.Renew) (*wire.Execu
 	s := ot.s
 	s.mu.Lock()
 	defer s.mu.Unlock()
-	if err := s.lead.check(req); err != nil {
+	if err := s.lead.checkRequest(req); err != nil {
 		return nil, err
 	}
 	t := now()
@@ -136,7 +136,7 @@ func (ot *openTxns) renew(req *wire.ExecuteRequest, op *plan.Renew) (*wire.Execu
 		}
 		s.records.watchers.renew(id, t)
 	}
-	return s.reply(), nil
+	return s.newReply(), nil
 }
 
 // endRun marks all transactions as lost, because their locks and areas ended with the leader epoch.
@@ -174,5 +174,5 @@ func (ot *openTxns) notifyEnded() {
 		close(ot.left)
 		ot.left = nil
 	}
-	ot.s.drain.check()
+	ot.s.drain.signalIfEmpty()
 }

@@ -54,7 +54,7 @@ func outcomeKey(shard uint32, session [16]byte) []byte {
 	return append(mvcc.AppendSystem(make([]byte, 0, 32), shard, mvcc.SysOutcome), session[:]...)
 }
 
-func (o *saved) append(dst []byte) []byte {
+func (o *saved) appendEncoded(dst []byte) []byte {
 	form := byte(carriedOut)
 	if o.aborted {
 		form = neverThatFar
@@ -93,9 +93,9 @@ func decodeOutcome(b []byte) (*saved, error) {
 	return o, nil
 }
 
-// admit rejects a request whose idempotency key already has an outcome at this shard. Caller holds
+// rejectDuplicate rejects a request whose idempotency key already has an outcome at this shard. Caller holds
 // Shard.mu, and must call remember before releasing it.
-func (oc *outcomes) admit(k wire.Idempotency) error {
+func (oc *outcomes) rejectDuplicate(k wire.Idempotency) error {
 	if !k.Given() || oc.last[k.Session].sequence < k.Sequence {
 		return nil
 	}
@@ -122,7 +122,7 @@ func (oc *outcomes) set(ent *proposal, session [16]byte, o *saved) {
 	}
 	var buf [32]byte
 	before := len(ent.data)
-	ent.data = entry.AppendOutcome(ent.data, session, o.append(buf[:0]))
+	ent.data = entry.AppendOutcome(ent.data, session, o.appendEncoded(buf[:0]))
 	oc.s.proposer.countGrowth(ent, before)
 }
 
@@ -137,7 +137,7 @@ func (oc *outcomes) resolveOutcome(ctx context.Context, req *wire.ExecuteRequest
 	if err := s.proposer.waitFor(ctx, cmd, true); err != nil {
 		return nil, err
 	}
-	reply := s.reply()
+	reply := s.newReply()
 	reply.Outcome = wire.Aborted
 	if !ended {
 		return reply, nil
@@ -171,7 +171,7 @@ func (oc *outcomes) tryResolveOutcome(req *wire.ExecuteRequest, op *plan.Settle)
 	s := oc.s
 	s.mu.Lock()
 	defer s.mu.Unlock()
-	if err := s.lead.check(req); err != nil {
+	if err := s.lead.checkRequest(req); err != nil {
 		return false, nil, err
 	}
 	switch last, ok := oc.last[op.Session]; {
@@ -182,7 +182,7 @@ func (oc *outcomes) tryResolveOutcome(req *wire.ExecuteRequest, op *plan.Settle)
 	case ok && last.sequence == op.Last:
 		return false, s.proposer.whenApplied(last.entry), nil
 	}
-	ent, err := s.proposer.open()
+	ent, err := s.proposer.currentProposal()
 	if err != nil {
 		return false, nil, err
 	}
@@ -221,7 +221,7 @@ func (oc *outcomes) tryForgetSessions(t time.Time) (*command, error) {
 		}
 		if ent == nil {
 			var err error
-			if ent, err = s.proposer.open(); err != nil {
+			if ent, err = s.proposer.currentProposal(); err != nil {
 				return nil, err
 			}
 		}

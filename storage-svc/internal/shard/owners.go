@@ -10,10 +10,10 @@ import (
 	"nodedb.internal/services/sql/value"
 )
 
-// owners reads unique-key entries, with the same visibility rules as a read of rows.
-func (rd *reads) owners(ctx context.Context, req *wire.ExecuteRequest, op *plan.Owners, sink func(*value.Batch) error) (reply *wire.ExecuteReply, err error) {
+// readKeyOwners reads unique-key entries, with the same visibility rules as a read of rows.
+func (rd *reads) readKeyOwners(ctx context.Context, req *wire.ExecuteRequest, op *plan.Owners, sink func(*value.Batch) error) (reply *wire.ExecuteReply, err error) {
 	s := rd.s
-	t, err := s.table(ctx, op.Table)
+	t, err := s.tableFor(ctx, op.Table)
 	if err != nil {
 		return nil, err
 	}
@@ -42,5 +42,5 @@ func (rd *reads) owners(ctx context.Context, req *wire.ExecuteRequest, op *plan.
 			return nil, err
 		}
 	}
-	return s.reply(), nil
+	return s.newReply(), nil
 }

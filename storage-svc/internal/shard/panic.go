@@ -29,7 +29,7 @@ func (s *Shard) LogPanic(op plan.Op, err error) {
 func (ld *leaderState) restartOnPanic() {
 	if recovered := recover(); recovered != nil {
 		p := panics.Capture(recovered)
-		ld.restart()
+		ld.restartEpoch()
 		panic(p)
 	}
 }

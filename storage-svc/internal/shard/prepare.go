@@ -101,10 +101,10 @@ type prepared struct {
 	readableFromIntents bool
 }
 
-// concerns reports whether the transaction may have written or locked rows of a collection. Locks
+// touchesCollection reports whether the transaction may have written or locked rows of a collection. Locks
 // count because a copy that replaces the collection would not have them. The contents of an area
 // that a former leader created are unknown, so such an area always counts. Caller holds Shard.mu.
-func (p *prepared) concerns(id catalog.ID) bool {
+func (p *prepared) touchesCollection(id catalog.ID) bool {
 	if a := p.tx.area; a != nil && (a.colls[id] || len(a.colls) == 0) {
 		return true
 	}
@@ -115,7 +115,7 @@ func (p *prepared) concerns(id catalog.ID) bool {
 // result is the shard's first vshard. Caller holds Shard.mu.
 func (tx *txn) vshards() []uint16 {
 	if len(tx.touched) == 0 && len(tx.Locks()) > 0 {
-		tx.touch(tx.shard.opts.First)
+		tx.touchVShard(tx.shard.opts.First)
 	}
 	return slices.Sorted(maps.Keys(tx.touched))
 }
@@ -127,7 +127,7 @@ func (pt *preparedTxns) prepare(ctx context.Context, req *wire.ExecuteRequest, o
 		s.opts.Log.Expect()
 	}
 	for {
-		fresh, err := s.fetch(ctx)
+		fresh, err := s.fetchTimestamp(ctx)
 		if err != nil {
 			return nil, err
 		}
@@ -149,7 +149,7 @@ func (pt *preparedTxns) tryPrepare(req *wire.ExecuteRequest, op *plan.Prepare, f
 	s := pt.s
 	s.mu.Lock()
 	defer s.mu.Unlock()
-	if err := s.lead.check(req); err != nil {
+	if err := s.lead.checkRequest(req); err != nil {
 		return nil, nil, false, err
 	}
 	if p := pt.byID[op.Txn]; p != nil { // This is a repeated request.
@@ -172,11 +172,11 @@ func (pt *preparedTxns) tryPrepare(req *wire.ExecuteRequest, op *plan.Prepare, f
 	}
 	e := eval{s: s}
 	defer func() { err = errors.Join(err, e.close()) }()
-	if err := s.floors.validate(tx); err != nil {
+	if err := s.floors.validateTxn(tx); err != nil {
 		return nil, s.proposer.whenApplied(e.dep), false, err
 	}
 	defer s.lead.restartOnPanic()
-	ent, err := s.proposer.open()
+	ent, err := s.proposer.currentProposal()
 	if err != nil {
 		return nil, nil, false, err
 	}
@@ -196,7 +196,7 @@ func (pt *preparedTxns) tryPrepare(req *wire.ExecuteRequest, op *plan.Prepare, f
 	}
 	for _, l := range tx.Locks() { // Add the rows that were locked but not written.
 		prefix := []byte(l.Key())
-		if wrote, err := e.wrote(tx, prefix); err != nil {
+		if wrote, err := e.hasWritten(tx, prefix); err != nil {
 			return nil, nil, false, err
 		} else if !wrote {
 			p.writes = append(p.writes, intent{prefix: prefix, lock: modes[l.Key()]})
@@ -210,7 +210,7 @@ func (pt *preparedTxns) tryPrepare(req *wire.ExecuteRequest, op *plan.Prepare, f
 	for _, vs := range p.vshards {
 		s.proposer.setQuiet(ent, markKey(s.id, vs, p.id), appendMark(nil, p.anchor, minCommit, byVShard[vs]))
 	}
-	s.txns.leave(tx)
+	s.txns.removeFromOpen(tx)
 	pt.add(p)
 	ent.then = append(ent.then, func() { p.applied = true })
 	cmd = newCommand()
@@ -240,9 +240,9 @@ func (pt *preparedTxns) add(p *prepared) {
 	pt.intentCount.Add(1)
 }
 
-// forget releases the locks of a prepared transaction whose resolution is in ent. The transaction
+// releaseResolved releases the locks of a prepared transaction whose resolution is in ent. The transaction
 // and its intents stay visible to readers until that entry is applied. Caller holds Shard.mu.
-func (pt *preparedTxns) forget(p *prepared, ent *proposal) {
+func (pt *preparedTxns) releaseResolved(p *prepared, ent *proposal) {
 	pt.s.locks.Release(&p.tx.Owner)
 	p.ending = ent.number
 	ent.then = append(ent.then, func() {

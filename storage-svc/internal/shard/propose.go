@@ -88,8 +88,8 @@ type write struct {
 	val    []byte // the encoded value; for a system key the raw value, or nil to delete it
 }
 
-// open returns the entry to which the next command is added. Caller holds Shard.mu.
-func (pr *proposer) open() (*proposal, error) {
+// currentProposal returns the entry to which the next command is added. Caller holds Shard.mu.
+func (pr *proposer) currentProposal() (*proposal, error) {
 	s := pr.s
 	if n := len(pr.queue); n > 0 {
 		e := pr.queue[n-1]
@@ -138,9 +138,9 @@ func (pr *proposer) setQuiet(e *proposal, prefix, val []byte) {
 	pr.countGrowth(e, before)
 }
 
-// set adds a versioned or unversioned write of a collection's key to e. ts is the commit timestamp.
+// addKeyWrite adds a versioned or unversioned write of a collection's key to e. ts is the commit timestamp.
 // Caller holds Shard.mu.
-func (pr *proposer) set(e *proposal, prefix, val []byte, ts uint64, versioned bool) {
+func (pr *proposer) addKeyWrite(e *proposal, prefix, val []byte, ts uint64, versioned bool) {
 	if mvcc.Shared(val) {
 		pr.setStamped(e, prefix, val)
 		return
@@ -194,21 +194,21 @@ func (pr *proposer) addPending(e *proposal, prefix []byte, v mvcc.Version) {
 // Shard.mu.
 func (pr *proposer) countGrowth(e *proposal, before int) { pr.queued += int64(len(e.data) - before) }
 
-// stamp records that e has writes at timestamp ts. Caller holds Shard.mu.
-func (pr *proposer) stamp(e *proposal, ts uint64) {
+// recordTimestamp records that e has writes at timestamp ts. Caller holds Shard.mu.
+func (pr *proposer) recordTimestamp(e *proposal, ts uint64) {
 	if e.minTS == 0 || ts < e.minTS {
 		e.minTS = ts
 	}
 	e.maxTS = max(e.maxTS, ts)
-	pr.s.stamps.use(ts)
+	pr.s.stamps.recordRead(ts)
 }
 
 // submit makes c wait for e. The entry is proposed when the caller calls waitFor. Caller holds
 // Shard.mu.
 func (pr *proposer) submit(e *proposal, c *command) { e.cmds = append(e.cmds, c) }
 
-// kick wakes the proposer.
-func (pr *proposer) kick() {
+// wakeLoop wakes the proposer.
+func (pr *proposer) wakeLoop() {
 	select {
 	case pr.wake <- struct{}{}:
 	default:
@@ -219,15 +219,15 @@ func (pr *proposer) kick() {
 // sync.
 const lingerFor = 10 * time.Millisecond
 
-// linger schedules e to be proposed soon. A command that waits for it proposes it earlier. Caller
+// proposeSoon schedules e to be proposed soon. A command that waits for it proposes it earlier. Caller
 // holds Shard.mu.
-func (pr *proposer) linger(e *proposal) {
+func (pr *proposer) proposeSoon(e *proposal) {
 	switch {
 	case e.lingers:
 	case len(pr.queue) > 1: // The entries before it are full.
-		pr.kick()
+		pr.wakeLoop()
 	case pr.lingering == nil:
-		pr.lingering = time.AfterFunc(lingerFor, pr.kick)
+		pr.lingering = time.AfterFunc(lingerFor, pr.wakeLoop)
 	default:
 		pr.lingering.Reset(lingerFor)
 	}
@@ -262,7 +262,7 @@ func (pr *proposer) waitFor(ctx context.Context, c *command, wrote bool) error {
 	if c == nil {
 		return nil
 	}
-	pr.send()
+	pr.proposeQueued()
 	select {
 	case err := <-c.done:
 		return err
@@ -275,9 +275,9 @@ func (pr *proposer) waitFor(ctx context.Context, c *command, wrote bool) error {
 	}
 }
 
-// propose is the proposer's background loop. It proposes, in order and a few at a time, the entries
+// proposeLoop is the proposer's background loop. It proposes, in order and a few at a time, the entries
 // that no waiting request has proposed itself.
-func (pr *proposer) propose(ctx context.Context) {
+func (pr *proposer) proposeLoop(ctx context.Context) {
 	for {
 		select {
 		case <-ctx.Done():
@@ -290,11 +290,11 @@ func (pr *proposer) propose(ctx context.Context) {
 	}
 }
 
-// send proposes the queued entries in the caller's goroutine. If another goroutine is already
+// proposeQueued proposes the queued entries in the caller's goroutine. If another goroutine is already
 // proposing, it wakes the background loop instead.
-func (pr *proposer) send() {
+func (pr *proposer) proposeQueued() {
 	if !pr.proposing.TryLock() {
-		pr.kick()
+		pr.wakeLoop()
 		return
 	}
 	pr.proposeAll()
@@ -370,7 +370,7 @@ func (pr *proposer) removeSystem(ctx context.Context, keys [][]byte) error {
 		if !s.lead.ready {
 			return s.lead.errNotLeader()
 		}
-		ent, err := pr.open()
+		ent, err := pr.currentProposal()
 		if err != nil {
 			return err
 		}

@@ -120,7 +120,7 @@ func TestAnAbortIsAsYoungAsItIs(t *testing.T) {
 		t.Fatal(err)
 	}
 	s.mu.Lock()
-	o, _, err := s.records.record(id, 0)
+	o, _, err := s.records.lookupOutcome(id, 0)
 	s.mu.Unlock()
 	if err != nil || o != wire.NoOutcome {
 		t.Fatalf("the record is still there after 16 minutes: %v, %v", o, err)
@@ -206,7 +206,7 @@ func TestOneSilentParticipantKeepsOneRecord(t *testing.T) {
 	s.mu.Lock()
 	defer s.mu.Unlock()
 	for id, want := range map[plan.TxnID]wire.Outcome{told: wire.NoOutcome, untold: wire.Committed} {
-		if o, _, err := s.records.record(id, 0); err != nil || o != want {
+		if o, _, err := s.records.lookupOutcome(id, 0); err != nil || o != want {
 			t.Errorf("the record of %x is %v, want %v: %v", id[:1], o, want, err)
 		}
 	}

@@ -73,7 +73,7 @@ func (cl *cleaner) purge(ctx context.Context, req *wire.ExecuteRequest, lower, u
 	if err := cl.s.proposer.waitFor(ctx, cmd, true); err != nil {
 		return nil, err
 	}
-	return cl.s.reply(), nil
+	return cl.s.newReply(), nil
 }
 
 // tryPurge queues the removal, or returns a channel that is closed when it can be retried.
@@ -81,11 +81,11 @@ func (cl *cleaner) tryPurge(req *wire.ExecuteRequest, lower, upper []byte, build
 	s := cl.s
 	s.mu.Lock()
 	defer s.mu.Unlock()
-	if err := s.lead.check(req); err != nil {
+	if err := s.lead.checkRequest(req); err != nil {
 		return nil, nil, err
 	}
 	if building.ID != 0 {
-		if err := s.floors.check(building.ID, building.Version); err != nil {
+		if err := s.floors.checkPlanVersion(building.ID, building.Version); err != nil {
 			return nil, nil, err
 		}
 		if s.floors.of[building.ID] == building.Version {
@@ -93,17 +93,17 @@ func (cl *cleaner) tryPurge(req *wire.ExecuteRequest, lower, upper []byte, build
 		}
 	}
 	// The conversion of a committed spill area would restore its rows after the purge.
-	if removed := s.areas.moving(mvcc.CollectionOf(lower)); removed != nil {
+	if removed := s.areas.moveDone(mvcc.CollectionOf(lower)); removed != nil {
 		return nil, removed, nil
 	}
-	ent, err := s.proposer.open()
+	ent, err := s.proposer.currentProposal()
 	if err != nil {
 		return nil, nil, err
 	}
 	if building.ID != 0 {
 		s.floors.set(ent, building.ID, building.Version)
 	}
-	s.engines.forget(mvcc.CollectionOf(lower))
+	s.engines.forgetCollection(mvcc.CollectionOf(lower))
 	s.proposer.deleteRange(ent, mvcc.AppendBare(nil, lower), mvcc.AppendBare(nil, upper))
 	cmd := newCommand()
 	s.proposer.submit(ent, cmd)

@@ -23,7 +23,7 @@ func (rd *reads) query(ctx context.Context, req *wire.ExecuteRequest, a *plan.Ab
 
 // newQuery asks the engine to prepare the request's operation, which a describes.
 func (rd *reads) newQuery(ctx context.Context, req *wire.ExecuteRequest, a *plan.About) (engine.Query, error) {
-	t, err := rd.s.table(ctx, a.Table)
+	t, err := rd.s.tableFor(ctx, a.Table)
 	if err != nil {
 		return nil, err
 	}
@@ -52,7 +52,7 @@ func (rd *reads) runQuery(ctx context.Context, req *wire.ExecuteRequest, a *plan
 		case err != nil:
 			return nil, err
 		case b == nil:
-			return s.reply(), nil
+			return s.newReply(), nil
 		case sink != nil:
 			if err := sink(b); err != nil {
 				return nil, err

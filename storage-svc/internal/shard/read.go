@@ -29,11 +29,11 @@ func (rd *reads) read(ctx context.Context, req *wire.ExecuteRequest, sink func(*
 		return rd.unchanged(ctx, req)
 	}
 	table := req.Op.About().Table
-	t, err := s.table(ctx, table)
+	t, err := s.tableFor(ctx, table)
 	if err != nil {
 		return nil, err
 	}
-	c := s.env(ctx, req)
+	c := s.newExprContext(ctx, req)
 	if req.Session == 0 && req.Op.Kind() == plan.KindRangeScan { // A job's transaction ID names its uncommitted DDL, if any.
 		c.Types = s.opts.Catalog.Current().SeenBy(catalog.DraftID(req.Txn.ID))
 	}
@@ -54,7 +54,7 @@ func (rd *reads) read(ctx context.Context, req *wire.ExecuteRequest, sink func(*
 		}
 	}()
 	if len(together) > 0 {
-		err = views(ctx, together, req, seen)
+		err = openViews(ctx, together, req, seen)
 	} else {
 		sc := scopeOf(req.Op, s.id)
 		sc.query = true
@@ -74,7 +74,7 @@ func (rd *reads) read(ctx context.Context, req *wire.ExecuteRequest, sink func(*
 	if err := exec.Drain(ctx, rows, sink); err != nil {
 		return nil, err
 	}
-	return s.reply(), nil
+	return s.newReply(), nil
 }
 
 // scope describes the keys that a read will access, which determines the intents that affect it.

@@ -31,14 +31,14 @@ func TestAReadBesideALeaderThatTakesOver(t *testing.T) {
 	s.mu.Lock()
 	s.lead.ready = false
 	s.lead.endRun()
-	loaded, err := s.lead.load()
+	loaded, err := s.lead.loadState()
 	if err != nil {
 		t.Fatal(err)
 	}
 	asked := make(chan int, 1)
 	go func() {
 		sc := scopeOf(req.Op, s.id)
-		view, ps, _, err := s.reads.pin(req, req.Op.About().Table, 0, own{}, &sc)
+		view, ps, _, err := s.reads.pinView(req, req.Op.About().Table, 0, own{}, &sc)
 		if err != nil {
 			t.Error(err)
 		} else if err := view.Close(); err != nil {
@@ -46,7 +46,7 @@ func TestAReadBesideALeaderThatTakesOver(t *testing.T) {
 		}
 		asked <- len(ps)
 	}()
-	for !locking("(*reads).pin") { // By then the read has pinned its view.
+	for !locking("(*reads).pinView") { // By then the read has pinned its view.
 		runtime.Gosched()
 	}
 	s.lead.adopt(loaded)

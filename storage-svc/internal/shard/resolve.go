@@ -25,10 +25,10 @@ func (pt *preparedTxns) applyOutcome(ent *proposal, p *prepared, commit uint64) 
 		p.outcome, p.commit = wire.Committed, commit
 		// Record the timestamp before the locks are released, so that the next writer gets a higher
 		// one.
-		s.proposer.stamp(ent, commit)
+		s.proposer.recordTimestamp(ent, commit)
 		for _, w := range p.writes {
 			if w.val != nil {
-				s.proposer.set(ent, w.prefix, w.val, commit, w.versioned)
+				s.proposer.addKeyWrite(ent, w.prefix, w.val, commit, w.versioned)
 			}
 		}
 		s.areas.commitArea(ent, p.tx, commit)
@@ -38,7 +38,7 @@ func (pt *preparedTxns) applyOutcome(ent *proposal, p *prepared, commit uint64) 
 	for _, vs := range p.vshards {
 		s.proposer.setQuiet(ent, markKey(s.id, vs, p.id), nil)
 	}
-	pt.forget(p, ent)
+	pt.releaseResolved(p, ent)
 }
 
 // applyOutcomeLazily is like applyOutcome, but no request waits for the entry. Where possible, readers use
@@ -49,7 +49,7 @@ func (pt *preparedTxns) applyOutcomeLazily(ent *proposal, p *prepared, commit ui
 	if pt.applyOutcome(ent, p, commit); p.readableFromIntents {
 		ent.minTS = awaited
 	}
-	pt.s.proposer.linger(ent)
+	pt.s.proposer.proposeSoon(ent)
 }
 
 // resolve applies outcomes that other shards have decided.
@@ -61,14 +61,14 @@ func (pt *preparedTxns) resolve(ctx context.Context, req *wire.ExecuteRequest, o
 	if err := pt.s.proposer.waitFor(ctx, cmd, true); err != nil {
 		return nil, err
 	}
-	return pt.s.reply(), nil
+	return pt.s.newReply(), nil
 }
 
 func (pt *preparedTxns) tryResolve(req *wire.ExecuteRequest, op *plan.Resolve) (*command, error) {
 	s := pt.s
 	s.mu.Lock()
 	defer s.mu.Unlock()
-	if err := s.lead.check(req); err != nil {
+	if err := s.lead.checkRequest(req); err != nil {
 		return nil, err
 	}
 	var cmd *command
@@ -86,9 +86,9 @@ func (pt *preparedTxns) tryResolve(req *wire.ExecuteRequest, op *plan.Resolve) (
 			}
 			continue
 		}
-		ent, err := s.proposer.open()
+		ent, err := s.proposer.currentProposal()
 		if err != nil {
-			s.proposer.kick() // No request will propose the outcomes queued so far.
+			s.proposer.wakeLoop() // No request will propose the outcomes queued so far.
 			return nil, err
 		}
 		if op.Lazy {
@@ -139,7 +139,7 @@ func (pt *preparedTxns) fetchOutcome(ctx context.Context, p *prepared, wait bool
 	if pt.byID[p.id] != p || p.ending != 0 || !s.lead.ready {
 		return commit, nil
 	}
-	ent, err := s.proposer.open()
+	ent, err := s.proposer.currentProposal()
 	if err != nil {
 		return 0, err
 	}
@@ -180,9 +180,9 @@ func (pt *preparedTxns) inquireAsync(p *prepared) {
 	})
 }
 
-// undecided returns the undecided prepared transactions that hold a lock and are not in asked.
+// undecidedHolders returns the undecided prepared transactions that hold a lock and are not in asked.
 // Caller holds Shard.mu.
-func (pt *preparedTxns) undecided(key string, asked map[*prepared]bool) (ps []*prepared) {
+func (pt *preparedTxns) undecidedHolders(key string, asked map[*prepared]bool) (ps []*prepared) {
 	for _, h := range pt.s.locks.Holders([]byte(key)) {
 		if p := pt.byID[h.Owner().ID]; p != nil && p.ending == 0 && !asked[p] {
 			ps = append(ps, p)

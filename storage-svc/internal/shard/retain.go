@@ -46,7 +46,7 @@ func (rc *records) removeExpired(ctx context.Context) error {
 		return nil
 	}
 	wait, cancel := context.WithTimeout(ctx, time.Second)
-	fresh, err := s.fetch(wait)
+	fresh, err := s.fetchTimestamp(wait)
 	cancel()
 	if err != nil {
 		return err

@@ -25,8 +25,8 @@ func (ls *leases) beginRun() {
 	ls.since, ls.bySequence = now(), map[catalog.ID]*sequence.Leases{}
 }
 
-// of returns the leases of a sequence. Caller holds Shard.mu.
-func (ls *leases) of(id catalog.ID) *sequence.Leases {
+// forSequence returns the leases of a sequence. Caller holds Shard.mu.
+func (ls *leases) forSequence(id catalog.ID) *sequence.Leases {
 	l := ls.bySequence[id]
 	if l == nil {
 		l = sequence.NewLeases(ls.since)
@@ -43,19 +43,19 @@ func (ls *leases) grant(id catalog.ID, gateway string) {
 	}
 	ls.s.mu.Lock()
 	defer ls.s.mu.Unlock()
-	ls.of(id).Grant(gateway, now())
+	ls.forSequence(id).Grant(gateway, now())
 }
 
 // setSequence sets a sequence, and responds once other gateways' leases on previously allocated
 // values have expired.
 func (ls *leases) setSequence(ctx context.Context, req *wire.ExecuteRequest, op *plan.SetSequence, sink func(*value.Batch) error) (*wire.ExecuteReply, error) {
 	s := ls.s
-	reply, err := s.write(ctx, req, sink)
+	reply, err := s.executeWrite(ctx, req, sink)
 	if err != nil {
 		return nil, err
 	}
 	s.mu.Lock()
-	left := ls.of(op.Table.ID).Left(op.Gateway, now())
+	left := ls.forSequence(op.Table.ID).Left(op.Gateway, now())
 	s.mu.Unlock()
 	select {
 	case <-time.After(left):
@@ -77,7 +77,7 @@ func (ls *leases) readSequence(ctx context.Context, req *wire.ExecuteRequest, op
 	ls.grant(op.Table.ID, op.Gateway)
 	return s.reads.runQuery(ctx, req, &a, q, func(b *value.Batch) error {
 		if op.Gateway != "" { // Only the leader tracks leases.
-			if err := s.lead.confirm(ctx, run); err != nil {
+			if err := s.lead.confirmLeadership(ctx, run); err != nil {
 				return err
 			}
 		}

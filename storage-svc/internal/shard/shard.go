@@ -127,8 +127,8 @@ func Open(id uint32, o Options) (*Shard, error) {
 		s.close()
 		return nil, err
 	}
-	s.tasks.Go(func() { s.proposer.propose(s.ctx) })
-	s.tasks.Go(func() { s.janitor(s.ctx) })
+	s.tasks.Go(func() { s.proposer.proposeLoop(s.ctx) })
+	s.tasks.Go(func() { s.runJanitor(s.ctx) })
 	s.tasks.Go(func() { s.expireOutcomes(s.ctx) })
 	cancel := s.group.Subscribe(s.lead.onLeadershipChange)
 	context.AfterFunc(s.ctx, cancel)
@@ -160,13 +160,13 @@ func (s *Shard) Group() *raftgroup.Group { return s.group }
 
 // WaitReady waits until this replica is the leader and is ready to serve.
 func (s *Shard) WaitReady(ctx context.Context) error {
-	return s.lead.wait(ctx, func() bool { return s.lead.ready })
+	return s.lead.waitUntil(ctx, func() bool { return s.lead.ready })
 }
 
 // WaitLeaderKnown waits until this replica is a ready leader, another replica is known to be the
 // leader, or the shard has been split.
 func (s *Shard) WaitLeaderKnown(ctx context.Context) error {
-	return s.lead.wait(ctx, func() bool {
+	return s.lead.waitUntil(ctx, func() bool {
 		return s.lead.ready || s.lead.ended || s.lead.leader != "" && s.lead.leader != s.opts.Node
 	})
 }
@@ -176,9 +176,9 @@ func (s *Shard) fatal(err error) {
 	s.opts.Fatal(err)
 }
 
-// table returns the engine's Table for the descriptor version that a plan uses. It waits for the
+// tableFor returns the engine's Table for the descriptor version that a plan uses. It waits for the
 // catalog if the plan is newer.
-func (s *Shard) table(ctx context.Context, p plan.Table) (engine.Table, error) {
+func (s *Shard) tableFor(ctx context.Context, p plan.Table) (engine.Table, error) {
 	snap := s.opts.Catalog.Current()
 	for {
 		if d := snap.At(p.ID, p.Version); d != nil {
@@ -209,8 +209,8 @@ func (s *Shard) errAltered(id catalog.ID) error {
 	return dberr.New(dberr.SchemaChanged, "could not serialize access: a table was altered or dropped")
 }
 
-// env returns the context in which a request's expressions are evaluated.
-func (s *Shard) env(ctx context.Context, req *wire.ExecuteRequest) *expr.Ctx {
+// newExprContext returns the context in which a request's expressions are evaluated.
+func (s *Shard) newExprContext(ctx context.Context, req *wire.ExecuteRequest) *expr.Ctx {
 	c := &expr.Ctx{Context: ctx, Params: req.Params, Types: s.opts.Catalog.Current()}
 	if req.TimeZone != "" {
 		if z, err := value.ParseZoneSetting(req.TimeZone); err == nil {
@@ -220,6 +220,6 @@ func (s *Shard) env(ctx context.Context, req *wire.ExecuteRequest) *expr.Ctx {
 	return c
 }
 
-func (s *Shard) reply() *wire.ExecuteReply {
+func (s *Shard) newReply() *wire.ExecuteReply {
 	return &wire.ExecuteReply{Applied: s.proposer.appliedIndex.Load(), Term: s.proposer.appliedTerm.Load()}
 }

@@ -10,10 +10,10 @@ import (
 	"nodedb.internal/storage-svc/internal/mvcc"
 )
 
-// size responds with the size in bytes of an index, a table's rows, or the whole shard.
-func (s *Shard) size(ctx context.Context, req *wire.ExecuteRequest, op *plan.Size, sink func(*value.Batch) error) (*wire.ExecuteReply, error) {
+// serveSize responds with the size in bytes of an index, a table's rows, or the whole shard.
+func (s *Shard) serveSize(ctx context.Context, req *wire.ExecuteRequest, op *plan.Size, sink func(*value.Batch) error) (*wire.ExecuteReply, error) {
 	s.mu.Lock()
-	err := s.lead.check(req)
+	err := s.lead.checkRequest(req)
 	s.mu.Unlock()
 	if err != nil {
 		return nil, err
@@ -41,5 +41,5 @@ func (s *Shard) size(ctx context.Context, req *wire.ExecuteRequest, op *plan.Siz
 	if err != nil {
 		return nil, err
 	}
-	return s.reply(), nil
+	return s.newReply(), nil
 }

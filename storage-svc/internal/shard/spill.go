@@ -44,12 +44,12 @@ const (
 
 // wholeArea returns a view of tx's area that includes every write.
 func (tx *txn) wholeArea() *mvcc.SpillArea {
-	a := tx.area.read(tx.shard.id, mvcc.Everything)
+	a := tx.area.visibleUpTo(tx.shard.id, mvcc.Everything)
 	return &a
 }
 
-// sequence returns the sequence number (mvcc.Sequence) of the running statement.
-func (tx *txn) sequence() uint64 {
+// statementSequence returns the sequence number (mvcc.Sequence) of the running statement.
+func (tx *txn) statementSequence() uint64 {
 	if tx.area == nil {
 		return mvcc.Sequence(0, tx.Current)
 	}
@@ -83,7 +83,7 @@ func (ea *spillAreas) writeOut(tx *txn, ent *proposal) {
 		s.proposer.setQuiet(ent, areaKey(s.id, a.number), appendArea(nil, areaOpen, a.id, 0, nil))
 	}
 	first := map[string]uint32{} // the first statement to write each prefix that several wrote
-	key := a.read(s.id, 0)
+	key := a.visibleUpTo(s.id, 0)
 	put := func(prefix []byte, v mvcc.Version, last uint32) { // The write is current up to statement last.
 		mode := plan.NoLock
 		if mvcc.IndexOf(prefix) == 0 {
@@ -151,20 +151,20 @@ func (tx *txn) shedLocks(layer *mvcc.Layer, first map[string]uint32) {
 	})
 }
 
-// spill spills the write buffer if it is large. If too many portions are in flight, it returns a
+// spillIfLarge spills the write buffer if it is large. If too many portions are in flight, it returns a
 // command that the caller must wait for. Caller holds Shard.mu.
-func (ea *spillAreas) spill(tx *txn, c plan.Class) (wait *command, err error) {
+func (ea *spillAreas) spillIfLarge(tx *txn, c plan.Class) (wait *command, err error) {
 	s := ea.s
 	if int64(tx.buffer.Bytes()) > s.cfg.WriteOutAt && tx.hasVersionedWrites() {
 		if err := s.checkDiskSpace(c); err != nil {
 			return nil, err
 		}
-		ent, err := s.proposer.open()
+		ent, err := s.proposer.currentProposal()
 		if err != nil {
 			return nil, err
 		}
 		ea.writeOut(tx, ent)
-		s.proposer.kick()
+		s.proposer.wakeLoop()
 	}
 	if len(tx.sealed) > maxSealed {
 		wait = s.proposer.whenApplied(tx.sealed[len(tx.sealed)-1-maxSealed].entry)
@@ -233,7 +233,7 @@ func (ea *spillAreas) commitArea(ent *proposal, tx *txn, commit uint64) {
 	ea.committed = append(ea.committed, a)
 	ent.then = append(ent.then, func() {
 		a.entry = 0
-		ea.move(a)
+		ea.startMove(a)
 	})
 }
 
@@ -274,13 +274,13 @@ func (ea *spillAreas) removeGarbage() {
 		return
 	}
 	for len(ea.garbage) > 0 {
-		ent, err := s.proposer.open()
+		ent, err := s.proposer.currentProposal()
 		if err != nil {
 			return
 		}
 		ea.addRemoval(ent, ea.garbage[0])
 		ea.garbage = ea.garbage[1:]
-		s.proposer.kick()
+		s.proposer.wakeLoop()
 	}
 }
 
@@ -297,14 +297,14 @@ func (ea *spillAreas) addRemoval(ent *proposal, number uint32) {
 // the last pending entry that commits one of them, or 0 if there is none. Caller holds Shard.mu.
 func (ea *spillAreas) committedViews() (areas []mvcc.SpillArea, entry uint64) {
 	for _, a := range ea.committed {
-		areas = append(areas, a.read(ea.s.id, mvcc.Everything))
+		areas = append(areas, a.visibleUpTo(ea.s.id, mvcc.Everything))
 		entry = max(entry, a.entry)
 	}
 	return areas, entry
 }
 
-// concerns reports whether an area may contain keys within a read's scope. Caller holds Shard.mu.
-func (ea *spillAreas) concerns(a *area, sc *scope) (bool, error) {
+// overlapsScope reports whether an area may contain keys within a read's scope. Caller holds Shard.mu.
+func (ea *spillAreas) overlapsScope(a *area, sc *scope) (bool, error) {
 	if !a.colls[sc.coll] && len(a.colls) > 0 {
 		return false, nil
 	}
@@ -313,7 +313,7 @@ func (ea *spillAreas) concerns(a *area, sc *scope) (bool, error) {
 	}
 	view := mvcc.NewView(ea.s.db, mvcc.Newest)
 	defer view.Close()
-	all := a.read(ea.s.id, mvcc.Everything)
+	all := a.visibleUpTo(ea.s.id, mvcc.Everything)
 	for _, k := range sc.keys {
 		if _, ok, err := view.SpilledWrite(&all, k, false); err != nil || ok {
 			return ok, err
@@ -340,7 +340,7 @@ func (ea *spillAreas) adopt(l *loaded) {
 		if a.commit != 0 {
 			ea.committed = append(ea.committed, a)
 			ea.s.prepared.intentCount.Add(1)
-			ea.move(a)
+			ea.startMove(a)
 		} else if p := ea.s.prepared.byID[a.id]; p != nil {
 			a.tx, p.tx.area = p.tx, a
 			ea.undecided = append(ea.undecided, a)
@@ -357,6 +357,6 @@ func (ea *spillAreas) adopt(l *loaded) {
 func (ea *spillAreas) retryCleanup() {
 	ea.removeGarbage()
 	for _, a := range ea.committed {
-		ea.move(a)
+		ea.startMove(a)
 	}
 }

@@ -75,7 +75,7 @@ func TestNobodySeesAHalfCommittedArea(t *testing.T) {
 	}()
 	await(2) // The read waits for the entry too.
 	s.proposer.proposing.Unlock()
-	s.proposer.kick()
+	s.proposer.wakeLoop()
 	if err := <-committed; err != nil {
 		t.Fatal(err)
 	}

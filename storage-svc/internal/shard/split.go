@@ -29,7 +29,7 @@ type progress struct {
 	next []byte
 }
 
-func (p *progress) append(dst []byte) []byte {
+func (p *progress) appendEncoded(dst []byte) []byte {
 	dst = append(dst, splitVersion, 0)
 	if p.cut {
 		dst[len(dst)-1] = 1
@@ -118,7 +118,7 @@ func (x *splitter) split(ctx context.Context, sp catalog.Split) error {
 	_, end := mvcc.ShardSpan(s.id)
 	begin := func(dst []byte) []byte {
 		begun := progress{Split: sp, next: first}
-		return appendSplit(dst, entry.OpSplit, splitKey(s.id), begun.append(nil))
+		return appendSplit(dst, entry.OpSplit, splitKey(s.id), begun.appendEncoded(nil))
 	}
 	for {
 		run := s.lead.currentRun()
@@ -222,7 +222,7 @@ func (x *splitter) tryCut() (cmd *command, undecided []*prepared, err error) {
 // awaitCut waits until the cut is applied. If it fails, the shard resumes serving.
 func (x *splitter) awaitCut(ctx context.Context, cmd *command) error {
 	s := x.s
-	s.proposer.send()
+	s.proposer.proposeQueued()
 	done := make(chan error, 1)
 	s.tasks.Go(func() {
 		err := <-cmd.done

@@ -80,7 +80,7 @@ func (x *splitting) createChildren(ctx context.Context) error {
 		if upper, last, err = mvcc.Portion(x.db, next, end, copyPortion); err != nil {
 			return err
 		}
-		if err := errors.Join(x.copy(b, next, upper), x.db.Apply(b, pebble.NoSync)); err != nil {
+		if err := errors.Join(x.copyRange(b, next, upper), x.db.Apply(b, pebble.NoSync)); err != nil {
 			return err
 		}
 		b.Reset()
@@ -93,7 +93,7 @@ func (x *splitting) createChildren(ctx context.Context) error {
 	if x.cut {
 		err = x.setInitialPosition(b, a.Epoch, a.MaxTS)
 	} else {
-		err = x.storeProgress(b, x.append(nil), x.Lower, x.Upper)
+		err = x.storeProgress(b, x.appendEncoded(nil), x.Lower, x.Upper)
 	}
 	return errors.Join(err, x.db.Apply(b, pebble.NoSync), x.db.Flush())
 }
@@ -177,10 +177,10 @@ func (x *splitting) mirrorWrites(b *pebble.Batch) error {
 		case pebble.InternalKeyKindSet:
 			err = x.copyKey(more, key, val)
 		case pebble.InternalKeyKindDelete:
-			err = x.eachChild(key, nil, func(id uint32) error { return more.Delete(x.moved(key, id), nil) })
+			err = x.eachChild(key, nil, func(id uint32) error { return more.Delete(x.keyInShard(key, id), nil) })
 		case pebble.InternalKeyKindRangeDelete:
 			err = x.eachChild(key, nil, func(id uint32) error {
-				return more.DeleteRange(x.moved(key, id), mvcc.AppendMoved(nil, val, id), nil)
+				return more.DeleteRange(x.keyInShard(key, id), mvcc.AppendMoved(nil, val, id), nil)
 			})
 		default:
 			err = dberr.New(dberr.Internal, "a batch has an operation of kind %v", kind)
@@ -191,14 +191,14 @@ func (x *splitting) mirrorWrites(b *pebble.Batch) error {
 	}
 }
 
-func (x *splitting) moved(key []byte, shard uint32) []byte {
+func (x *splitting) keyInShard(key []byte, shard uint32) []byte {
 	x.key = mvcc.AppendMoved(x.key[:0], key, shard)
 	return x.key
 }
 
 // copyKey writes a key of the old shard to the new shards that it belongs to.
 func (x *splitting) copyKey(b *pebble.Batch, key, val []byte) error {
-	return x.eachChild(key, val, func(id uint32) error { return b.Set(x.moved(key, id), val, nil) })
+	return x.eachChild(key, val, func(id uint32) error { return b.Set(x.keyInShard(key, id), val, nil) })
 }
 
 // eachChild calls f for each new shard that a key belongs to. The key's vshard normally decides. A key
@@ -243,14 +243,14 @@ func (f *fsm) copyOut(b *pebble.Batch, lower, upper []byte) error {
 	if err := f.flush(b); err != nil {
 		return err
 	}
-	if err := f.split.copy(b, lower, upper); err != nil {
+	if err := f.split.copyRange(b, lower, upper); err != nil {
 		return err
 	}
 	f.split.next = slices.Clone(upper)
-	return f.split.storeProgress(b, f.split.append(nil), f.s.id)
+	return f.split.storeProgress(b, f.split.appendEncoded(nil), f.s.id)
 }
 
-func (x *splitting) copy(b *pebble.Batch, lower, upper []byte) error {
+func (x *splitting) copyRange(b *pebble.Batch, lower, upper []byte) error {
 	it, err := x.db.NewIter(&pebble.IterOptions{LowerBound: lower, UpperBound: upper})
 	if err != nil {
 		return err
@@ -268,8 +268,8 @@ func (x *splitting) copy(b *pebble.Batch, lower, upper []byte) error {
 	return it.Error()
 }
 
-// cut ends the split and lets the new shards begin. maxTS comes from the entry's header.
-func (f *fsm) cut(b *pebble.Batch, maxTS uint64) error {
+// finishSplit ends the split and lets the new shards begin. maxTS comes from the entry's header.
+func (f *fsm) finishSplit(b *pebble.Batch, maxTS uint64) error {
 	x := f.split
 	if x == nil {
 		return dberr.New(dberr.DataCorrupted, "the log ends a split that was not begun")
@@ -283,5 +283,5 @@ func (f *fsm) cut(b *pebble.Batch, maxTS uint64) error {
 		return err
 	}
 	x.cut, x.next = true, nil
-	return x.storeProgress(b, x.append(nil), f.s.id)
+	return x.storeProgress(b, x.appendEncoded(nil), f.s.id)
 }

@@ -52,12 +52,12 @@ type statistics struct {
 func (st *statistics) serve(ctx context.Context, req *wire.ExecuteRequest, op *plan.Statistics, sink func(*value.Batch) error) (*wire.ExecuteReply, error) {
 	s := st.s
 	s.mu.Lock()
-	term, err := s.lead.term, s.lead.check(req)
+	term, err := s.lead.term, s.lead.checkRequest(req)
 	s.mu.Unlock()
 	if err != nil {
 		return nil, err
 	}
-	f := st.cache.of(op.Table.ID, term, req.Epoch, s.opts.Catalog.Current())
+	f := st.cache.entryFor(op.Table.ID, term, req.Epoch, s.opts.Catalog.Current())
 	if op.Effort == plan.Analyze {
 		err = st.takeFullSample(ctx, op, f)
 	} else {
@@ -71,7 +71,7 @@ func (st *statistics) serve(ctx context.Context, req *wire.ExecuteRequest, op *p
 	if f.stamp != op.Have {
 		row[2] = value.NewString(value.Bytea, f.summary)
 	}
-	if !f.queued && f.due(op.Table.Version) {
+	if !f.queued && f.isFullSampleDue(op.Table.Version) {
 		f.queued = st.scheduleFullSample(op.Table, f)
 	}
 	f.mu.Unlock()
@@ -82,7 +82,7 @@ func (st *statistics) serve(ctx context.Context, req *wire.ExecuteRequest, op *p
 			return nil, err
 		}
 	}
-	return s.reply(), nil
+	return s.newReply(), nil
 }
 
 // takeQuickSample takes a quick sample if that is needed to keep the row count roughly correct.
@@ -155,7 +155,7 @@ func (st *statistics) scheduleFullSample(t plan.Table, f *tableStats) bool {
 func (st *statistics) runScheduledSample(t plan.Table, f *tableStats) {
 	s := st.s
 	f.mu.Lock()
-	due := f.due(t.Version)
+	due := f.isFullSampleDue(t.Version)
 	f.mu.Unlock()
 	if due && s.opts.Catalog.Current().At(t.ID, t.Version) != nil {
 		ctx, cancel := context.WithTimeout(s.closing, time.Minute)
@@ -173,7 +173,7 @@ func (st *statistics) runScheduledSample(t plan.Table, f *tableStats) {
 // summarize samples the newest rows.
 func (st *statistics) summarize(ctx context.Context, op *plan.Statistics, d engine.Depth) (*stats.Summary, error) {
 	s := st.s
-	t, err := s.table(ctx, op.Table)
+	t, err := s.tableFor(ctx, op.Table)
 	if err != nil {
 		return nil, err
 	}

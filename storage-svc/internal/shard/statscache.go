@@ -40,8 +40,8 @@ func (f *tableStats) farOff() bool {
 	return f.summary == "" || float64(f.changes.Load()-f.counted) > f.rows/2
 }
 
-// due reports whether a full sample is worth its cost.
-func (f *tableStats) due(version uint32) bool {
+// isFullSampleDue reports whether a full sample is worth its cost.
+func (f *tableStats) isFullSampleDue(version uint32) bool {
 	return f.rough || f.version < version || float64(f.changes.Load()-f.made) > 50+f.rows/10
 }
 
@@ -52,9 +52,9 @@ type statsCache struct {
 	tables      map[catalog.ID]*tableStats
 }
 
-// of returns the cache entry of a table. Adding an entry evicts those of dropped tables, and others
+// entryFor returns the cache entry of a table. Adding an entry evicts those of dropped tables, and others
 // if the cache is full.
-func (b *statsCache) of(id catalog.ID, term, epoch uint64, snap *catalog.Snapshot) *tableStats {
+func (b *statsCache) entryFor(id catalog.ID, term, epoch uint64, snap *catalog.Snapshot) *tableStats {
 	b.mu.Lock()
 	defer b.mu.Unlock()
 	if b.tables == nil || b.term != term || b.epoch != epoch {
@@ -80,8 +80,8 @@ func (b *statsCache) trim(keep catalog.ID, snap *catalog.Snapshot) {
 	}
 }
 
-// count adds the rows that a batch writes to the change counters.
-func (b *statsCache) count(batch *pebble.Batch) {
+// countChanges adds the rows that a batch writes to the change counters.
+func (b *statsCache) countChanges(batch *pebble.Batch) {
 	b.mu.Lock()
 	defer b.mu.Unlock()
 	if len(b.tables) == 0 {

@@ -135,7 +135,7 @@ func (st *statement) evalTargets(ctx context.Context, n int, do func(e *eval, i 
 				if skip, err := st.checkNoWait(); skip || err != nil {
 					// A holder that has committed no longer counts, although its Resolve may not have
 					// arrived yet.
-					if ask = s.prepared.undecided(b.key, asked); len(ask) > 0 {
+					if ask = s.prepared.undecidedHolders(b.key, asked); len(ask) > 0 {
 						return nil, nil
 					}
 					if err != nil {
@@ -149,7 +149,7 @@ func (st *statement) evalTargets(ctx context.Context, n int, do func(e *eval, i 
 				}
 				return s.locks.Enqueue(&st.tx.Owner, b.key, b.mode), nil
 			}
-			full, err = s.areas.spill(st.tx, st.about.Class)
+			full, err = s.areas.spillIfLarge(st.tx, st.about.Class)
 			return nil, err
 		}()
 		if err != nil {
@@ -182,7 +182,7 @@ func (st *statement) evalTargets(ctx context.Context, n int, do func(e *eval, i 
 			s.metrics.lockWaits.Inc()
 			s.prepared.inquireAboutHolders(b.key)
 			s.metrics.Waiting.Add(1)
-			err := s.txns.await(ctx, w, time.Duration(st.req.LockTimeoutMS)*time.Millisecond)
+			err := s.txns.awaitLock(ctx, w, time.Duration(st.req.LockTimeoutMS)*time.Millisecond)
 			s.metrics.Waiting.Add(-1)
 			if err != nil {
 				return err

@@ -16,23 +16,23 @@ type timestamps struct {
 	issued  uint64 // the highest timestamp known to be issued
 }
 
-// learn records that the timestamp oracle has issued ts.
-func (t *timestamps) learn(ts uint64) { t.issued = max(t.issued, ts) }
+// recordIssued records that the timestamp oracle has issued ts.
+func (t *timestamps) recordIssued(ts uint64) { t.issued = max(t.issued, ts) }
 
-// use ensures that later writes get timestamps above ts.
-func (t *timestamps) use(ts uint64) { t.maxRead = max(t.maxRead, ts) }
+// recordRead ensures that later writes get timestamps above ts.
+func (t *timestamps) recordRead(ts uint64) { t.maxRead = max(t.maxRead, ts) }
 
 // assign returns the timestamp for the next write, given a fresh one from the oracle. ok is false
 // if the oracle's next timestamp might not be above the result. The caller must then fetch a newer
 // one.
 func (t *timestamps) assign(fresh uint64) (ts uint64, ok bool) {
-	t.learn(fresh)
+	t.recordIssued(fresh)
 	ts = max(fresh, t.maxRead+1)
 	return ts, ts < t.issued+tso.Step
 }
 
-// fetch returns a timestamp that was requested from the oracle after the call began.
-func (s *Shard) fetch(ctx context.Context) (uint64, error) {
+// fetchTimestamp returns a timestamp that was requested from the oracle after the call began.
+func (s *Shard) fetchTimestamp(ctx context.Context) (uint64, error) {
 	ts, err := s.opts.Oracle.Fetch(ctx)
 	if err != nil {
 		return 0, hideRedirect(err, "cannot get a timestamp")

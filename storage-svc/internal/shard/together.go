@@ -23,9 +23,9 @@ func ReadTogether(ctx context.Context, shards []*Shard, req *wire.ExecuteRequest
 	return shards[0].reads.read(ctx, req, sink, shards...)
 }
 
-// views calls reads.view for each of the shards that are read together. The caller must close the
+// openViews calls reads.view for each of the shards that are read together. The caller must close the
 // views in seen, even after an error.
-func views(ctx context.Context, shards []*Shard, req *wire.ExecuteRequest, seen []engine.Shard) (err error) {
+func openViews(ctx context.Context, shards []*Shard, req *wire.ExecuteRequest, seen []engine.Shard) (err error) {
 	if err := confirmAll(ctx, shards, req.ReadTS); err != nil {
 		return err
 	}
@@ -74,7 +74,7 @@ func confirmAll(ctx context.Context, shards []*Shard, ts uint64) error {
 	var issued uint64 // A timestamp that the first shard knows to be issued is issued for all shards.
 	for _, s := range shards {
 		s.mu.Lock()
-		s.stamps.learn(issued)
+		s.stamps.recordIssued(issued)
 		issued = s.stamps.issued
 		s.mu.Unlock()
 	}

@@ -82,9 +82,9 @@ func (tx *txn) put(prefix, val []byte) {
 	} else if mvcc.Statement(old.TS) < tx.Current {
 		tx.older = append(tx.older, replaced{prefix, old, tx.Current})
 	}
-	v := mvcc.Version{TS: tx.sequence(), Value: val, Own: true}
+	v := mvcc.Version{TS: tx.statementSequence(), Value: val, Own: true}
 	tx.buffer.Put(prefix, v)
-	tx.touch(v.VShard())
+	tx.touchVShard(v.VShard())
 }
 
 // bufferAt returns the write buffer as it was at the end of a statement.
@@ -117,15 +117,15 @@ func (tx *txn) size() int64 {
 	return n
 }
 
-func (tx *txn) touch(vshard uint16) {
+func (tx *txn) touchVShard(vshard uint16) {
 	if _, ok := tx.touched[vshard]; !ok {
 		tx.touched[vshard] = struct{}{}
 		tx.fresh = append(tx.fresh, vshard)
 	}
 }
 
-// rollback undoes the writes of the running statement, which is then not counted.
-func (tx *txn) rollback() {
+// rollbackStatement undoes the writes of the running statement, which is then not counted.
+func (tx *txn) rollbackStatement() {
 	tx.Statements = min(tx.Statements, tx.Current-1)
 	for i := len(tx.undo) - 1; i >= 0; i-- {
 		u := tx.undo[i]

@@ -27,7 +27,7 @@ func (rd *reads) unchanged(ctx context.Context, req *wire.ExecuteRequest) (*wire
 			return nil, err
 		}
 		if p == nil {
-			return s.reply(), nil
+			return s.newReply(), nil
 		}
 		if _, err := s.prepared.fetchOutcome(ctx, p, bytes.Compare(req.Txn.ID[:], p.id[:]) < 0); err != nil {
 			return nil, err
@@ -52,11 +52,11 @@ func errReadChanged() error {
 func (rd *reads) compare(ctx context.Context, req *wire.ExecuteRequest) (_ *prepared, err error) {
 	s := rd.s
 	table := req.Op.About().Table
-	t, err := s.table(ctx, table)
+	t, err := s.tableFor(ctx, table)
 	if err != nil {
 		return nil, err
 	}
-	r, err := t.Reader(req.Op, s.env(ctx, req), req.Now)
+	r, err := t.Reader(req.Op, s.newExprContext(ctx, req), req.Now)
 	if err != nil {
 		return nil, err
 	}
@@ -110,9 +110,9 @@ type doubt struct {
 	large bool // It has spilled writes in addition to its intents.
 }
 
-// note records the transactions that a read would otherwise have to inquire about. Caller holds
+// recordUndecided records the transactions that a read would otherwise have to inquire about. Caller holds
 // Shard.mu.
-func (sc *scope) note(ps []*prepared) {
+func (sc *scope) recordUndecided(ps []*prepared) {
 	*sc.doubts = nil
 	for _, p := range ps {
 		*sc.doubts = append(*sc.doubts, doubt{p, p.tx.area != nil})

@@ -28,7 +28,7 @@ func (rd *reads) view(ctx context.Context, req *wire.ExecuteRequest, table plan.
 	if rd.canReadAsFollower(req, ts) {
 		return rd.followerView(ctx, req, table)
 	}
-	own, err := rd.own(req)
+	own, err := rd.ownWrites(req)
 	if err != nil {
 		return nil, err
 	}
@@ -40,11 +40,11 @@ func (rd *reads) view(ctx context.Context, req *wire.ExecuteRequest, table plan.
 			return nil, err
 		}
 	}
-	if err := s.proposer.waitFor(ctx, s.proposer.unapplied(), false); err != nil {
+	if err := s.proposer.waitFor(ctx, s.proposer.unappliedBarrier(), false); err != nil {
 		return nil, err
 	}
 	for {
-		view, asked, wait, err := rd.pin(req, table, ts, own, &sc)
+		view, asked, wait, err := rd.pinView(req, table, ts, own, &sc)
 		switch {
 		case err != nil:
 			return nil, err
@@ -95,17 +95,17 @@ type own struct {
 	rests  *command         // completes when the entries that they depend on are applied; may be nil
 }
 
-// own returns the writes of the request's transaction up to the request's statement. The result
+// ownWrites returns the writes of the request's transaction up to the request's statement. The result
 // stays consistent because sealed layers never change, and the area is read as of when the view is
 // pinned.
-func (rd *reads) own(req *wire.ExecuteRequest) (o own, err error) {
+func (rd *reads) ownWrites(req *wire.ExecuteRequest) (o own, err error) {
 	s := rd.s
 	if req.Txn.ID == (plan.TxnID{}) {
 		return o, nil
 	}
 	s.mu.Lock()
 	defer s.mu.Unlock()
-	if err := s.lead.check(req); err != nil {
+	if err := s.lead.checkRequest(req); err != nil {
 		return o, err
 	}
 	tx := s.txns.byID[req.Txn.ID]
@@ -130,16 +130,16 @@ func (rd *reads) own(req *wire.ExecuteRequest) (o own, err error) {
 	// An area may be created between now and when the view is pinned. In that case the layers
 	// contain everything that the view needs from it.
 	if a := tx.area; a != nil {
-		o.areas = append(o.areas, a.read(s.id, mvcc.Sequence(a.rollbacks, req.Txn.Statement)))
+		o.areas = append(o.areas, a.visibleUpTo(s.id, mvcc.Sequence(a.rollbacks, req.Txn.Statement)))
 	}
 	return o, nil
 }
 
-// pin pins a view at ts, or at the newest state if ts is 0. Instead of a view, it may return a
+// pinView pins a view at ts, or at the newest state if ts is 0. Instead of a view, it may return a
 // command that the caller must wait for. It also returns the transactions whose outcomes the caller
 // must fetch: instead of the view for a read at a timestamp, and together with the view for a read
 // of the newest state.
-func (rd *reads) pin(req *wire.ExecuteRequest, table plan.Table, ts uint64, own own, sc *scope) (*mvcc.View, []*prepared, *command, error) {
+func (rd *reads) pinView(req *wire.ExecuteRequest, table plan.Table, ts uint64, own own, sc *scope) (*mvcc.View, []*prepared, *command, error) {
 	s := rd.s
 	at := ts
 	if ts == 0 {
@@ -154,9 +154,9 @@ func (rd *reads) pin(req *wire.ExecuteRequest, table plan.Table, ts uint64, own 
 		same := func() bool { return s.prepared.prepares.Load() == n && s.prepared.intentCount.Load() == 0 }
 		if same() {
 			s.mu.Lock()
-			err := s.lead.check(req)
+			err := s.lead.checkRequest(req)
 			if err == nil {
-				err = s.floors.check(table.ID, table.Version)
+				err = s.floors.checkPlanVersion(table.ID, table.Version)
 			}
 			// If this replica became the leader in the meantime, it may have loaded prepared
 			// transactions.
@@ -175,10 +175,10 @@ func (rd *reads) pin(req *wire.ExecuteRequest, table plan.Table, ts uint64, own 
 	}
 	s.mu.Lock()
 	defer s.mu.Unlock()
-	if err := s.lead.check(req); err != nil {
+	if err := s.lead.checkRequest(req); err != nil {
 		return nil, nil, nil, err
 	}
-	if err := s.floors.check(table.ID, table.Version); err != nil {
+	if err := s.floors.checkPlanVersion(table.ID, table.Version); err != nil {
 		return nil, nil, nil, err
 	}
 	if ts != 0 {
@@ -186,12 +186,12 @@ func (rd *reads) pin(req *wire.ExecuteRequest, table plan.Table, ts uint64, own 
 			return nil, nil, nil, dberr.New(dberr.SnapshotTooOld, "the row versions for that time have been removed")
 		}
 		// First force later writes above ts, then wait for the writes that are already pending.
-		s.stamps.use(ts)
+		s.stamps.recordRead(ts)
 		if c := s.proposer.inFlightBelow(ts, sc.coll); c != nil {
 			return nil, nil, c, nil
 		}
 	}
-	seen, err := rd.captured(ts, sc)
+	seen, err := rd.captureTxns(ts, sc)
 	if err != nil {
 		return nil, nil, nil, err
 	}
@@ -202,7 +202,7 @@ func (rd *reads) pin(req *wire.ExecuteRequest, table plan.Table, ts uint64, own 
 		}
 	}
 	if sc.doubts != nil {
-		sc.note(asked)
+		sc.recordUndecided(asked)
 		asked = nil
 	}
 	if ts != 0 && len(asked) > 0 {
@@ -221,16 +221,16 @@ type captured struct {
 	ending uint64           // an entry to wait for, which resolves some of them
 }
 
-// captured finds the transactions that affect a read at ts, or of the newest state if ts is 0.
+// captureTxns finds the transactions that affect a read at ts, or of the newest state if ts is 0.
 // Caller holds Shard.mu.
-func (rd *reads) captured(ts uint64, sc *scope) (c captured, err error) {
+func (rd *reads) captureTxns(ts uint64, sc *scope) (c captured, err error) {
 	s := rd.s
 	for _, a := range s.areas.committed {
 		if ts != 0 && ts < a.commit || len(a.colls) > 0 && !a.colls[sc.coll] {
 			continue
 		}
 		c.ending = max(c.ending, a.entry)
-		c.areas = append(c.areas, a.read(s.id, mvcc.Everything))
+		c.areas = append(c.areas, a.visibleUpTo(s.id, mvcc.Everything))
 	}
 	if len(s.prepared.byID) == 0 || len(s.areas.undecided) == 0 && !s.prepared.intents.Touches(sc.coll) {
 		return c, nil
@@ -239,12 +239,12 @@ func (rd *reads) captured(ts uint64, sc *scope) (c captured, err error) {
 		if ts != 0 && ts < p.minCommit {
 			continue
 		}
-		if p.readableFromIntents && ts != 0 && !sc.query && p.concerns(sc.coll) {
+		if p.readableFromIntents && ts != 0 && !sc.query && p.touchesCollection(sc.coll) {
 			c.ending = max(c.ending, p.ending)
 			continue
 		}
 		if a := p.tx.area; a != nil {
-			hit, err := s.areas.concerns(a, sc)
+			hit, err := s.areas.overlapsScope(a, sc)
 			if err != nil {
 				return c, err
 			}
@@ -292,12 +292,12 @@ func (rd *reads) checkIssued(ctx context.Context, ts uint64) error {
 	if ts < known+4096 {
 		return nil
 	}
-	fresh, err := s.fetch(ctx)
+	fresh, err := s.fetchTimestamp(ctx)
 	if err != nil {
 		return err
 	}
 	s.mu.Lock()
-	s.stamps.learn(fresh)
+	s.stamps.recordIssued(fresh)
 	s.mu.Unlock()
 	if ts > fresh {
 		return dberr.New(dberr.InvalidParameterValue, "cannot read at a time in the future").

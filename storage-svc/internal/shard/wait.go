@@ -11,9 +11,9 @@ import (
 	"nodedb.internal/storage-svc/internal/shard/locktable"
 )
 
-// await waits until a lock is granted. If the wait fails, the request has been removed from the
+// awaitLock waits until a lock is granted. If the wait fails, the request has been removed from the
 // queue.
-func (ot *openTxns) await(ctx context.Context, w *locktable.Waiter[*txn], timeout time.Duration) error {
+func (ot *openTxns) awaitLock(ctx context.Context, w *locktable.Waiter[*txn], timeout time.Duration) error {
 	s := ot.s
 	var expired <-chan time.Time
 	if timeout > 0 {
@@ -59,14 +59,14 @@ func (ot *openTxns) waitForTxn(ctx context.Context, req *wire.ExecuteRequest, ot
 	second := newTxn(s, locktable.Identity{ID: req.Txn.ID, StartTime: req.Txn.StartTime, Session: req.Session})
 	key := "behind " + string(other[:]) + string(second.ID[:])
 	s.mu.Lock()
-	if err := s.lead.check(req); err != nil {
+	if err := s.lead.checkRequest(req); err != nil {
 		s.mu.Unlock()
 		return err
 	}
 	s.locks.Acquire(&first.Owner, []byte(key), plan.ForKeyShare)
 	w := s.locks.Enqueue(&second.Owner, key, plan.ForUpdate)
 	s.mu.Unlock()
-	err := ot.await(ctx, w, 0)
+	err := ot.awaitLock(ctx, w, 0)
 	s.mu.Lock()
 	defer s.mu.Unlock()
 	s.locks.Release(&first.Owner)

@@ -15,9 +15,9 @@ import (
 	"nodedb.internal/storage-svc/internal/state"
 )
 
-// write executes an operation that writes or locks rows.
-func (s *Shard) write(ctx context.Context, req *wire.ExecuteRequest, sink func(*value.Batch) error) (*wire.ExecuteReply, error) {
-	st, err := s.statement(ctx, req, req.Op)
+// executeWrite executes an operation that writes or locks rows.
+func (s *Shard) executeWrite(ctx context.Context, req *wire.ExecuteRequest, sink func(*value.Batch) error) (*wire.ExecuteReply, error) {
+	st, err := s.newStatement(ctx, req, req.Op)
 	if err != nil {
 		return nil, err
 	}
@@ -27,7 +27,7 @@ func (s *Shard) write(ctx context.Context, req *wire.ExecuteRequest, sink func(*
 			return st.respond(ctx, reply, err, sink)
 		}
 		// A row is locked. Start again as an implicit transaction, which can wait for the lock.
-		if st, err = s.statement(ctx, req, req.Op); err != nil {
+		if st, err = s.newStatement(ctx, req, req.Op); err != nil {
 			return nil, err
 		}
 	}
@@ -35,16 +35,16 @@ func (s *Shard) write(ctx context.Context, req *wire.ExecuteRequest, sink func(*
 	return st.respond(ctx, reply, err, sink)
 }
 
-// statement prepares an operation of a request for evaluation.
-func (s *Shard) statement(ctx context.Context, req *wire.ExecuteRequest, op plan.Op) (*statement, error) {
+// newStatement prepares an operation of a request for evaluation.
+func (s *Shard) newStatement(ctx context.Context, req *wire.ExecuteRequest, op plan.Op) (*statement, error) {
 	if b, ok := op.(*plan.Bundle); ok {
-		return s.bundled(ctx, req, b)
+		return s.bundleStatements(ctx, req, b)
 	}
 	about := op.About()
 	if err := s.checkDiskSpace(about.Class); err != nil && op.Kind() != plan.KindKeyspaceLend { // Deletes begin with this operation.
 		return nil, err
 	}
-	t, err := s.table(ctx, about.Table)
+	t, err := s.tableFor(ctx, about.Table)
 	if err != nil {
 		return nil, err
 	}
@@ -54,7 +54,7 @@ func (s *Shard) statement(ctx context.Context, req *wire.ExecuteRequest, op plan
 	if err := engines.Check(&about, t.Desc()); err != nil {
 		return nil, err
 	}
-	c := s.env(ctx, req)
+	c := s.newExprContext(ctx, req)
 	c.Types = s.opts.Catalog.Current().SeenBy(catalog.DraftID(req.Txn.ID)) // Checks may use enum labels.
 	w, err := t.Writer(op, s.id, c, req.Now)
 	if err != nil {
@@ -139,7 +139,7 @@ func (st *statement) autocommit(ctx context.Context) (*wire.ExecuteReply, error)
 		var fresh uint64
 		if st.versioned {
 			var err error
-			if fresh, err = s.fetch(ctx); err != nil {
+			if fresh, err = s.fetchTimestamp(ctx); err != nil {
 				return nil, err
 			}
 		}
@@ -154,7 +154,7 @@ func (st *statement) autocommit(ctx context.Context) (*wire.ExecuteReply, error)
 			return nil, waitErr
 		}
 		if !wrote && dependsOnRows(err) {
-			if confirmErr := s.lead.confirm(ctx, st.during); confirmErr != nil {
+			if confirmErr := s.lead.confirmLeadership(ctx, st.during); confirmErr != nil {
 				return nil, confirmErr
 			}
 		}
@@ -176,14 +176,14 @@ func (st *statement) evaluate(fresh uint64) (reply *wire.ExecuteReply, cmd *comm
 	s := st.s
 	s.mu.Lock()
 	defer s.mu.Unlock()
-	if err := s.lead.check(st.req); err != nil {
+	if err := s.lead.checkRequest(st.req); err != nil {
 		return nil, nil, false, false, err
 	}
 	st.during = s.lead.run
 	if err := st.checkFloors(); err != nil {
 		return nil, nil, false, false, err
 	}
-	if err := s.outcomes.admit(st.req.Idempotency); err != nil {
+	if err := s.outcomes.rejectDuplicate(st.req.Idempotency); err != nil {
 		return nil, nil, false, false, err
 	}
 	var ts uint64
@@ -193,14 +193,14 @@ func (st *statement) evaluate(fresh uint64) (reply *wire.ExecuteReply, cmd *comm
 			return nil, nil, false, true, nil
 		}
 	}
-	s.stamps.learn(fresh)
+	s.stamps.recordIssued(fresh)
 	e := eval{s: s}
 	defer func() { err = errors.Join(err, e.close()) }()
 	for part := st; part != nil; part = part.next {
 		for i := range part.w.Targets() {
 			if err := part.w.Do(&e, i); err != nil {
 				// A failed check counts as a read.
-				s.stamps.use(fresh)
+				s.stamps.recordRead(fresh)
 				return nil, s.proposer.whenApplied(e.dep), false, false, err
 			}
 		}
@@ -215,19 +215,19 @@ func (st *statement) evaluate(fresh uint64) (reply *wire.ExecuteReply, cmd *comm
 	if len(e.writes) == 0 {
 		// The statement wrote nothing, so it counts as a read, and later writes must be ordered after
 		// it.
-		s.stamps.use(fresh)
+		s.stamps.recordRead(fresh)
 		return reply, s.proposer.whenApplied(e.dep), false, false, nil
 	}
 	defer s.lead.restartOnPanic()
-	ent, err := s.proposer.open()
+	ent, err := s.proposer.currentProposal()
 	if err != nil {
 		return nil, nil, false, false, err
 	}
 	for i := range e.writes {
-		s.proposer.set(ent, e.writes[i].prefix, e.writes[i].val, ts, st.versioned)
+		s.proposer.addKeyWrite(ent, e.writes[i].prefix, e.writes[i].val, ts, st.versioned)
 	}
 	if st.versioned {
-		s.proposer.stamp(ent, ts)
+		s.proposer.recordTimestamp(ent, ts)
 	}
 	reply.CommitTS = ts
 	s.outcomes.remember(ent, st.req.Idempotency, reply, st.result.Rows)
@@ -248,7 +248,7 @@ func (st *statement) run(ctx context.Context) (reply *wire.ExecuteReply, err err
 		own.Txn.StartTime = now().UnixMicro()
 		st.req = &own
 	}
-	if err := st.enter(implicit); err != nil {
+	if err := st.beginInTxn(implicit); err != nil {
 		return nil, err
 	}
 	ended := false // A panic counts as a failure.
@@ -261,7 +261,7 @@ func (st *statement) run(ctx context.Context) (reply *wire.ExecuteReply, err err
 		st.tx.busy--
 		failed := err != nil || !ended
 		if failed {
-			st.tx.rollback()
+			st.tx.rollbackStatement()
 		}
 		// A transaction that was dropped during the statement may have acquired a lock since then.
 		if st.tx.lost || failed && (implicit || st.req.Prepare != nil && s.prepared.byID[st.tx.ID] == nil) {
@@ -294,13 +294,13 @@ func (st *statement) run(ctx context.Context) (reply *wire.ExecuteReply, err err
 			// The response may say that a row does not exist, and no later step would verify that.
 			// COMMIT skips a shard where the transaction has nothing, and is never sent if a missing
 			// parent row fails the statement. So leadership must be confirmed now.
-			if err = s.lead.confirm(ctx, st.during); err != nil {
+			if err = s.lead.confirmLeadership(ctx, st.during); err != nil {
 				return nil, err
 			}
 		}
 		var dep *command
 		if dep, err = st.finish(); err == nil {
-			reply, err = s.reply(), s.proposer.waitFor(ctx, dep, false)
+			reply, err = s.newReply(), s.proposer.waitFor(ctx, dep, false)
 		}
 	}
 	if err != nil {
@@ -308,7 +308,7 @@ func (st *statement) run(ctx context.Context) (reply *wire.ExecuteReply, err err
 	}
 	reply.Affected = st.result.Affected
 	if len(reply.PreparedVShards) == 0 {
-		reply.VShards = st.vshards()
+		reply.VShards = st.newVShards()
 	} else {
 		reply.VShards = reply.PreparedVShards
 	}
@@ -320,17 +320,17 @@ func (st *statement) run(ctx context.Context) (reply *wire.ExecuteReply, err err
 // Caller holds Shard.mu.
 func (st *statement) checkFloors() (err error) {
 	for ; st != nil && err == nil; st = st.next {
-		err = st.s.floors.check(st.table.ID, st.table.Version)
+		err = st.s.floors.checkPlanVersion(st.table.ID, st.table.Version)
 	}
 	return err
 }
 
-// enter begins the statement in its transaction.
-func (st *statement) enter(implicit bool) error {
+// beginInTxn begins the statement in its transaction.
+func (st *statement) beginInTxn(implicit bool) error {
 	s := st.s
 	s.mu.Lock()
 	defer s.mu.Unlock()
-	if err := s.lead.check(st.req); err != nil {
+	if err := s.lead.checkRequest(st.req); err != nil {
 		return err
 	}
 	if err := st.checkFloors(); err != nil {
@@ -340,7 +340,7 @@ func (st *statement) enter(implicit bool) error {
 	if err != nil {
 		return err
 	}
-	if err := s.floors.validate(tx); err != nil { // Its locks have been released.
+	if err := s.floors.validateTxn(tx); err != nil { // Its locks have been released.
 		return err
 	}
 	for part := st; part != nil; part = part.next {
@@ -399,20 +399,20 @@ func (st *statement) confirmError(ctx context.Context, err error) error {
 	if waitErr := s.proposer.waitFor(ctx, dep, false); waitErr != nil {
 		return waitErr
 	}
-	if confirmErr := s.lead.confirm(ctx, run); confirmErr != nil {
+	if confirmErr := s.lead.confirmLeadership(ctx, run); confirmErr != nil {
 		return confirmErr
 	}
 	return err
 }
 
-// vshards returns the vshards in which this statement was the transaction's first to write or lock
+// newVShards returns the vshards in which this statement was the transaction's first to write or lock
 // rows.
-func (st *statement) vshards() []uint16 {
+func (st *statement) newVShards() []uint16 {
 	s, tx := st.s, st.tx
 	s.mu.Lock()
 	defer s.mu.Unlock()
 	if len(tx.touched) == 0 && len(tx.Locks()) > 0 {
-		tx.touch(s.opts.First)
+		tx.touchVShard(s.opts.First)
 	}
 	fresh := tx.fresh
 	tx.fresh = nil
