@@ -115,7 +115,7 @@ func (b *WaitCollector) Report(m *wire.LockWaits, t time.Time) wire.LockVictims 
 	var victims wire.LockVictims
 	for _, id := range ids {
 		for d.victims[id] == nil {
-			e := d.cycle(id)
+			e := d.findCycleVictim(id)
 			if e == nil {
 				break
 			}

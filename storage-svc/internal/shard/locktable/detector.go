@@ -86,7 +86,7 @@ func (d *Detector) Watch(w *Wait, on []Target) {
 		return // There is no new cycle. This is the common case in a long queue.
 	}
 	e.on = on
-	d.search(id)
+	d.breakCycles(id)
 }
 
 // SessionTarget returns an ID that stands for whichever transaction a session waits in.
@@ -103,10 +103,10 @@ func (d *Detector) add(e *edge) {
 	}
 }
 
-// search aborts victims until id is not part of any cycle. Caller holds d.mu.
-func (d *Detector) search(id plan.TxnID) {
+// breakCycles aborts victims until id is not part of any cycle. Caller holds d.mu.
+func (d *Detector) breakCycles(id plan.TxnID) {
 	for d.victims[id] == nil {
-		e := d.cycle(id)
+		e := d.findCycleVictim(id)
 		if e == nil {
 			return
 		}
@@ -144,14 +144,14 @@ func (d *Detector) Done(w *Wait) {
 	}
 	d.waits[id] = edges
 	if spared {
-		d.search(id)
+		d.breakCycles(id)
 	}
 }
 
-// cycle looks for a cycle through start and returns a wait of its youngest member, or nil if there
+// findCycleVictim looks for a cycle through start and returns a wait of its youngest member, or nil if there
 // is no cycle. It skips members that only wait in a queue and hold no lock that the others want,
 // because aborting them would not break the cycle. Caller holds d.mu.
-func (d *Detector) cycle(start plan.TxnID) *edge {
+func (d *Detector) findCycleVictim(start plan.TxnID) *edge {
 	type step struct {
 		e     *edge
 		wants bool // A member of the cycle waits for a lock that e's waiter holds.

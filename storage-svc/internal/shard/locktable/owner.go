@@ -44,8 +44,8 @@ func (o *Owner[T]) Modes() map[string]plan.LockMode {
 	return m
 }
 
-// forget removes a lock from the list of o. It searches backwards, because the lock is usually recent.
-func (o *Owner[T]) forget(l *Lock[T]) {
+// removeLock removes a lock from the list of o. It searches backwards, because the lock is usually recent.
+func (o *Owner[T]) removeLock(l *Lock[T]) {
 	for i := len(o.locks) - 1; i >= 0; i-- {
 		if o.locks[i] == l {
 			o.locks = slices.Delete(o.locks, i, i+1)
@@ -108,9 +108,9 @@ func (h *Holder[T]) strengthen(mode plan.LockMode) {
 	h.mode = max(h.mode, mode)
 }
 
-// weaken undoes what all but the first n statements did to the lock, and reports whether the
+// rollbackTo undoes what all but the first n statements did to the lock, and reports whether the
 // transaction still holds it.
-func (h *Holder[T]) weaken(n uint32) bool {
+func (h *Holder[T]) rollbackTo(n uint32) bool {
 	for i := len(h.weaker); i > 0 && h.weaker[i-1].by > n; i-- {
 		h.mode, h.weaker = h.weaker[i-1].mode, h.weaker[:i-1]
 	}

@@ -75,9 +75,9 @@ func (w *Waiter[T]) Abort() {
 	}
 }
 
-// conflict reports whether two row-level lock modes conflict, as specified in section 13.3.2 of the
+// modesConflict reports whether two row-level lock modes conflict, as specified in section 13.3.2 of the
 // PostgreSQL manual.
-func conflict(a, b plan.LockMode) bool {
+func modesConflict(a, b plan.LockMode) bool {
 	if a > b {
 		a, b = b, a
 	}
@@ -127,23 +127,23 @@ func (t *Table[T]) Acquire(o *Owner[T], key []byte, mode plan.LockMode) bool {
 		l = &Lock[T]{key: string(key)}
 		t.locks[l.key] = l
 	}
-	own, free := l.admits(o, mode)
+	own, free := l.canGrant(o, mode)
 	if !free {
 		return false
 	}
 	if own == nil || mode > own.mode {
 		l.grant(o, own, mode)
-		t.rewatch(l)
+		t.reportDirectWaiters(l)
 	}
 	return true
 }
 
-// admits reports whether no other holder conflicts with mode, and if so returns the hold of o, if any.
-func (l *Lock[T]) admits(o *Owner[T], mode plan.LockMode) (own *Holder[T], free bool) {
+// canGrant reports whether no other holder conflicts with mode, and if so returns the hold of o, if any.
+func (l *Lock[T]) canGrant(o *Owner[T], mode plan.LockMode) (own *Holder[T], free bool) {
 	for i := range l.holders {
 		if h := &l.holders[i]; h.owner == o {
 			own = h
-		} else if conflict(h.mode, mode) {
+		} else if modesConflict(h.mode, mode) {
 			return nil, false
 		}
 	}
@@ -172,7 +172,7 @@ func (t *Table[T]) Enqueue(o *Owner[T], key string, mode plan.LockMode) *Waiter[
 	o.waits = w
 	if l.Holder(o) != nil {
 		l.queue = slices.Insert(l.queue, 0, w)
-		t.watch(l)
+		t.reportWaiters(l)
 		return w
 	}
 	l.queue = append(l.queue, w)
@@ -180,15 +180,15 @@ func (t *Table[T]) Enqueue(o *Owner[T], key string, mode plan.LockMode) *Waiter[
 	return w
 }
 
-// watch reports all waiters of a lock to the detector.
-func (t *Table[T]) watch(l *Lock[T]) {
+// reportWaiters reports all waiters of a lock to the detector.
+func (t *Table[T]) reportWaiters(l *Lock[T]) {
 	for i := range l.queue {
 		t.watchOne(l, i)
 	}
 }
 
-// rewatch reports the waiters that wait directly for the holders, after the holders have changed.
-func (t *Table[T]) rewatch(l *Lock[T]) {
+// reportDirectWaiters reports the waiters that wait directly for the holders, after the holders have changed.
+func (t *Table[T]) reportDirectWaiters(l *Lock[T]) {
 	for i := range l.queue {
 		if l.waitsForHolders(i) {
 			t.watchOne(l, i)
@@ -200,7 +200,7 @@ func (t *Table[T]) rewatch(l *Lock[T]) {
 // It does if it is the first, is compatible with its predecessor, or holds locks that may close a cycle.
 func (l *Lock[T]) waitsForHolders(i int) bool {
 	w := l.queue[i]
-	return i == 0 || !conflict(w.mode, l.queue[i-1].mode) || len(w.owner.locks) > 0
+	return i == 0 || !modesConflict(w.mode, l.queue[i-1].mode) || len(w.owner.locks) > 0
 }
 
 // watchOne reports that waiter i waits for the conflicting holders and for its predecessor.
@@ -209,7 +209,7 @@ func (t *Table[T]) watchOne(l *Lock[T], i int) {
 	var on []Target
 	if l.waitsForHolders(i) {
 		for _, h := range l.holders {
-			if h.owner != w.owner && conflict(h.mode, w.mode) {
+			if h.owner != w.owner && modesConflict(h.mode, w.mode) {
 				on = append(on, Target{h.owner.ID, true})
 			}
 		}
@@ -229,7 +229,7 @@ func (t *Table[T]) Leave(w *Waiter[T]) bool {
 	w.lock.queue = slices.Delete(w.lock.queue, i, i+1)
 	t.detector.Done(&w.wait)
 	t.grantQueue(w.lock)
-	t.watch(w.lock) // The waiters after w have a new predecessor.
+	t.reportWaiters(w.lock) // The waiters after w have a new predecessor.
 	return true
 }
 
@@ -240,14 +240,14 @@ func (t *Table[T]) Unlock(o *Owner[T], key []byte) {
 	if l == nil {
 		return
 	}
-	if h := l.Holder(o); h != nil && !h.weaken(o.Statements) {
-		l.remove(o)
-		o.forget(l)
+	if h := l.Holder(o); h != nil && !h.rollbackTo(o.Statements) {
+		l.removeHolder(o)
+		o.removeLock(l)
 	}
 	t.grantQueue(l)
 }
 
-func (l *Lock[T]) remove(o *Owner[T]) {
+func (l *Lock[T]) removeHolder(o *Owner[T]) {
 	l.holders = slices.DeleteFunc(l.holders, func(h Holder[T]) bool { return h.owner == o })
 }
 
@@ -261,7 +261,7 @@ func (t *Table[T]) Release(o *Owner[T]) {
 		}
 	}
 	for _, l := range o.locks {
-		l.remove(o)
+		l.removeHolder(o)
 		t.grantQueue(l)
 	}
 	o.locks = nil
@@ -271,7 +271,7 @@ func (t *Table[T]) Release(o *Owner[T]) {
 func (t *Table[T]) grantQueue(l *Lock[T]) {
 	for len(l.queue) > 0 {
 		w := l.queue[0]
-		own, free := l.admits(w.owner, w.mode)
+		own, free := l.canGrant(w.owner, w.mode)
 		if !free {
 			break
 		}
@@ -286,7 +286,7 @@ func (t *Table[T]) grantQueue(l *Lock[T]) {
 		}
 		return
 	}
-	t.rewatch(l)
+	t.reportDirectWaiters(l)
 }
 
 // Reset fails every waiting request with err and forgets all locks, at the end of a leader epoch. It
@@ -310,7 +310,7 @@ func (t *Table[T]) Reset(err error) {
 // stored returns true. The caller has recorded those locks elsewhere, and puts them back with Restore.
 func (t *Table[T]) Shed(o *Owner[T], stored func(key string, h *Holder[T]) bool) {
 	o.locks = slices.DeleteFunc(o.locks, func(l *Lock[T]) bool {
-		if !t.uncontended(l) || !stored(l.key, &l.holders[0]) {
+		if !t.isUncontended(l) || !stored(l.key, &l.holders[0]) {
 			return false
 		}
 		delete(t.locks, l.key)
@@ -335,19 +335,19 @@ func (t *Table[T]) Restore(o *Owner[T], key []byte, mode plan.LockMode, statemen
 	default:
 		return nil
 	}
-	t.rewatch(l)
+	t.reportDirectWaiters(l)
 	return created
 }
 
 // ShedRestored removes a lock that Restore created, unless another transaction now holds or wants it.
 func (t *Table[T]) ShedRestored(l *Lock[T]) {
-	if t.uncontended(l) {
-		l.holders[0].owner.forget(l)
+	if t.isUncontended(l) {
+		l.holders[0].owner.removeLock(l)
 		delete(t.locks, l.key)
 	}
 }
 
-// uncontended reports whether a lock is in the table, with one holder and no waiters.
-func (t *Table[T]) uncontended(l *Lock[T]) bool {
+// isUncontended reports whether a lock is in the table, with one holder and no waiters.
+func (t *Table[T]) isUncontended(l *Lock[T]) bool {
 	return len(l.queue) == 0 && len(l.holders) == 1 && t.locks[l.key] == l
 }

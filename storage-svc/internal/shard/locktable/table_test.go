@@ -215,7 +215,7 @@ func TestLockConflicts(t *testing.T) {
 	}
 	for i, a := range modes {
 		for j, b := range modes {
-			if got := conflict(a, b); got != want[i][j] {
+			if got := modesConflict(a, b); got != want[i][j] {
 				t.Errorf("conflict(%d, %d) = %v, want %v", a, b, got, want[i][j])
 			}
 		}
