@@ -99,7 +99,7 @@ func (d *Reader) nextBlock() error {
 	}
 	n := int64(binary.BigEndian.Uint32(head[:]))
 	if n == 0 {
-		return d.finish()
+		return d.checkTrailer()
 	}
 	if n > d.left-4-int64(trailerLen) {
 		return errCorrupt("a block claims %d bytes, but only %d remain", n, d.left)
@@ -128,8 +128,8 @@ func (d *Reader) nextBlock() error {
 	return nil
 }
 
-// finish checks the trailer.
-func (d *Reader) finish() error {
+// checkTrailer checks the trailer.
+func (d *Reader) checkTrailer() error {
 	var b [trailerLen - 4]byte
 	if err := d.read(b[:]); err != nil {
 		return err
