@@ -61,7 +61,7 @@ func Check(files vfs.FS, dir string, closed bool) (map[uint32]Applied, []Corrupt
 		return nil, nil, fmt.Errorf("look at state store %s: %w", dir, err)
 	}
 	if d, err := checkManifest(files, desc.ManifestFilename, closed); d != nil || err != nil {
-		return nil, found(d), err
+		return nil, corruptionList(d), err
 	}
 	db, err := pebble.Open(dir, readOnly(files, nil))
 	if err != nil {
@@ -114,7 +114,7 @@ func readOnly(files vfs.FS, missing [][]string) *pebble.Options {
 
 const tableSuffix = ".sst"
 
-func found(d *Corruption) []Corruption {
+func corruptionList(d *Corruption) []Corruption {
 	if d == nil {
 		return nil
 	}
@@ -147,7 +147,7 @@ func checkManifest(files vfs.FS, path string, closed bool) (*Corruption, error) 
 			_, err = io.Copy(io.Discard, r)
 		}
 		if err != nil {
-			if !closed && list.Offset() >= int64(len(content)) && !follows(content[at:]) {
+			if !closed && list.Offset() >= int64(len(content)) && !hasLaterRecord(content[at:]) {
 				return nil, nil // A crash truncated the last record.
 			}
 			return &Corruption{path, at, "a record of the manifest is corrupt"}, nil
@@ -155,8 +155,8 @@ func checkManifest(files vfs.FS, path string, closed bool) (*Corruption, error) 
 	}
 }
 
-// follows reports whether b contains a complete record after its first byte.
-func follows(b []byte) bool {
+// hasLaterRecord reports whether b contains a complete record after its first byte.
+func hasLaterRecord(b []byte) bool {
 	for i := 1; i < len(b); i++ {
 		r, err := record.NewReader(bytes.NewReader(b[i:]), 0).Next()
 		if err != nil {
@@ -222,7 +222,7 @@ func checkTables(db *pebble.DB, files vfs.FS, dir string) (damage []Corruption, 
 			if err != nil {
 				return damage, err
 			}
-			damage = append(damage, found(d)...)
+			damage = append(damage, corruptionList(d)...)
 		}
 	}
 	return damage, nil

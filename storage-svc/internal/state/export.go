@@ -64,7 +64,7 @@ func (s *Store) Export(ctx context.Context, shard uint32, still func(ctx context
 		release()
 		return nil, fmt.Errorf("pin the state of shard %d: %w", shard, err)
 	}
-	a, size, path, err := s.spool(ctx, shard, it)
+	a, size, path, err := s.spoolSnapshot(ctx, shard, it)
 	if err != nil {
 		release()
 		return nil, fmt.Errorf("write a snapshot of shard %d: %w", shard, err)
@@ -86,9 +86,9 @@ func (s *Store) Export(ctx context.Context, shard uint32, still func(ctx context
 	return &Export{Applied: a, Size: size, ReadCloser: x}, nil
 }
 
-// spool writes the blocks and trailer of a snapshot to a file. The iterator must be a consistent
+// spoolSnapshot writes the blocks and trailer of a snapshot to a file. The iterator must be a consistent
 // view of the whole shard, and spool closes it.
-func (s *Store) spool(ctx context.Context, shard uint32, it *pebble.Iterator) (a Applied, size int64, path string, err error) {
+func (s *Store) spoolSnapshot(ctx context.Context, shard uint32, it *pebble.Iterator) (a Applied, size int64, path string, err error) {
 	defer func() { err = errors.Join(err, it.Close()) }()
 	if err := s.fs.MkdirAll(s.spoolDir, 0o755); err != nil {
 		return a, 0, "", err

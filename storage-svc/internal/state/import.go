@@ -27,12 +27,12 @@ func Verify(r io.Reader, shard uint32, size int64) (Applied, error) {
 	if err != nil {
 		return Applied{}, err
 	}
-	return receive(d, shard, func(key, val []byte) error { return nil })
+	return readSnapshotKeys(d, shard, func(key, val []byte) error { return nil })
 }
 
-// receive passes the keys of a snapshot to put, and checks that the stored applied position matches
+// readSnapshotKeys passes the keys of a snapshot to put, and checks that the stored applied position matches
 // the header.
-func receive(d *snapshot.Reader, shard uint32, put func(key, val []byte) error) (a Applied, err error) {
+func readSnapshotKeys(d *snapshot.Reader, shard uint32, put func(key, val []byte) error) (a Applied, err error) {
 	applied := mvcc.AppendBare(nil, mvcc.AppendSystem(nil, shard, mvcc.SysApplied))
 	behind := behindKey(shard)
 	for {
@@ -78,19 +78,19 @@ func (s *Store) Import(ctx context.Context, shard uint32, r io.Reader) (a Applie
 		return a, err
 	}
 	w := &tables{s: s, shard: shard}
-	defer func() { err = errors.Join(err, w.remove()) }()
-	if a, err = receive(d, shard, w.put); err != nil {
+	defer func() { err = errors.Join(err, w.removeFiles()) }()
+	if a, err = readSnapshotKeys(d, shard, w.put); err != nil {
 		return a, err
 	}
 	if err := w.finish(); err != nil {
 		return a, err
 	}
-	return a, s.replace(ctx, shard, w.paths, a)
+	return a, s.replaceShardData(ctx, shard, w.paths, a)
 }
 
-// replace replaces all data of a shard with the given tables. It flushes the store, because an
+// replaceShardData replaces all data of a shard with the given tables. It flushes the store, because an
 // ingested table is durable only once the earlier memtables are flushed.
-func (s *Store) replace(ctx context.Context, shard uint32, paths []string, a Applied) error {
+func (s *Store) replaceShardData(ctx context.Context, shard uint32, paths []string, a Applied) error {
 	lower, upper := mvcc.ShardSpan(shard)
 	if _, err := s.IngestAndExcise(ctx, paths, nil, nil, pebble.KeyRange{Start: lower, End: upper}); err != nil {
 		return fmt.Errorf("ingest the received tables of shard %d: %w", shard, err)
@@ -111,7 +111,7 @@ func (s *Store) replace(ctx context.Context, shard uint32, paths []string, a App
 func (s *Store) Drop(ctx context.Context, shard uint32) error {
 	s.imports.Lock()
 	defer s.imports.Unlock()
-	return s.replace(ctx, shard, nil, Applied{})
+	return s.replaceShardData(ctx, shard, nil, Applied{})
 }
 
 // tables writes ascending keys into table files of limited size.
@@ -152,8 +152,8 @@ func (t *tables) finish() error {
 	return w.Close()
 }
 
-// remove deletes the files. Pebble has its own hard links to the ingested ones.
-func (t *tables) remove() (err error) {
+// removeFiles deletes the files. Pebble has its own hard links to the ingested ones.
+func (t *tables) removeFiles() (err error) {
 	if t.w != nil {
 		_ = t.w.Close() // The import has already failed.
 	}

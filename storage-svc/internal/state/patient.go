@@ -21,8 +21,8 @@ type patientFS struct {
 	full atomic.Pointer[time.Time] // when a flush or compaction last ran out of space
 }
 
-// refused records that a flush or compaction ran out of space. It must not block.
-func (f *patientFS) refused() {
+// recordDiskFull records that a flush or compaction ran out of space. It must not block.
+func (f *patientFS) recordDiskFull() {
 	now := time.Now()
 	f.full.Store(&now)
 }

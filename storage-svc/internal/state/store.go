@@ -109,7 +109,7 @@ func Open(dir string, o Options) (*Store, error) {
 		EventListener: &pebble.EventListener{
 			BackgroundError: func(err error) {
 				if dberr.NoSpace(err) {
-					tables.refused()
+					tables.recordDiskFull()
 					return
 				}
 				fatal(err)
