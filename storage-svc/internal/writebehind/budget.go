@@ -26,19 +26,19 @@ func NewBudget(bytes int64) *Budget {
 // Used returns the number of bytes in all tables.
 func (g *Budget) Used() int64 { return g.used.Load() }
 
-func (g *Budget) exhausted() bool { return g.used.Load() >= g.limit }
+func (g *Budget) isExhausted() bool { return g.used.Load() >= g.limit }
 
 // needsFlush reports whether a flush should start. The other half of the budget takes the writes that
 // arrive during the flush.
 func (g *Budget) needsFlush() bool { return g.filling.Load() >= g.limit/2 }
 
-func (g *Budget) join(b *Buffer) {
+func (g *Budget) addBuffer(b *Buffer) {
 	g.mu.Lock()
 	defer g.mu.Unlock()
 	g.buffers[b] = struct{}{}
 }
 
-func (g *Budget) leave(b *Buffer) {
+func (g *Budget) removeBuffer(b *Buffer) {
 	g.mu.Lock()
 	defer g.mu.Unlock()
 	delete(g.buffers, b)

@@ -71,10 +71,10 @@ func (b *Buffer) Open() bool { return b.open }
 // Begin must be called before the writes of the entry identified by at, unless the buffer is
 // already open. It blocks until there is free memory.
 func (b *Buffer) Begin(at state.Behind) error {
-	if begins, err := b.admit(); !begins {
+	if begins, err := b.awaitCapacity(); !begins {
 		return err
 	}
-	b.budget.join(b)
+	b.budget.addBuffer(b)
 	b.behindMu.Lock()
 	defer b.behindMu.Unlock()
 	b.mu.Lock()
@@ -89,37 +89,37 @@ func (b *Buffer) Begin(at state.Behind) error {
 	return b.db.SetBehind(b.shard, at)
 }
 
-// admit waits until the buffer can accept writes and opens it. It reports whether a new table is
+// awaitCapacity waits until the buffer can accept writes and opens it. It reports whether a new table is
 // needed.
-func (b *Buffer) admit() (begins bool, err error) {
+func (b *Buffer) awaitCapacity() (begins bool, err error) {
 	b.mu.Lock()
 	defer b.mu.Unlock()
 	err = b.await(context.Background(), func() bool {
-		if b.full() {
+		if b.isFull() {
 			b.requestFlushLocked()
 		}
 		// Writes after Close stay in memory. They are replayed from the log.
-		return b.closed.Load() || b.held == 0 && (b.frozen == nil || !b.full())
+		return b.closed.Load() || b.held == 0 && (b.frozen == nil || !b.isFull())
 	})
 	b.open = err == nil
 	return b.open && b.filling == nil, err
 }
 
-// full reports whether the buffer should accept no more entries. The caller holds b.mu or has the
+// isFull reports whether the buffer should accept no more entries. The caller holds b.mu or has the
 // buffer open.
-func (b *Buffer) full() bool {
-	return b.budget.exhausted() || b.filling != nil && len(b.filling.cuts) >= maxCuts
+func (b *Buffer) isFull() bool {
+	return b.budget.isExhausted() || b.filling != nil && len(b.filling.cuts) >= maxCuts
 }
 
 // NeedsFlush reports whether the buffer is open and the caller should call Settle before the next
 // entry.
-func (b *Buffer) NeedsFlush() bool { return b.open && (b.full() || b.budget.needsFlush()) }
+func (b *Buffer) NeedsFlush() bool { return b.open && (b.isFull() || b.budget.needsFlush()) }
 
 // Set buffers a write. A nil value deletes the key. The buffer must be open.
 func (b *Buffer) Set(key, val []byte) {
 	b.mu.Lock()
 	b.filling.put(key, val)
-	b.charge()
+	b.chargeGrowth()
 	b.mu.Unlock()
 }
 
@@ -127,12 +127,12 @@ func (b *Buffer) Set(key, val []byte) {
 func (b *Buffer) DeleteRange(lower, upper []byte) {
 	b.mu.Lock()
 	defer b.mu.Unlock()
-	b.filling.cut(lower, upper)
-	b.charge()
+	b.filling.deleteRange(lower, upper)
+	b.chargeGrowth()
 }
 
-// charge charges the growth of filling to the budget. The caller holds b.mu.
-func (b *Buffer) charge() {
+// chargeGrowth charges the growth of filling to the budget. The caller holds b.mu.
+func (b *Buffer) chargeGrowth() {
 	if more := b.filling.size - b.size.Load(); more != 0 && b.err == nil {
 		b.size.Add(more)
 		b.budget.filling.Add(more)
@@ -156,7 +156,7 @@ func (b *Buffer) Settle() {
 func (b *Buffer) Has(coll catalog.ID) bool {
 	b.mu.Lock()
 	defer b.mu.Unlock()
-	return b.filling.has(coll) || b.frozen.has(coll)
+	return b.filling.hasCollection(coll) || b.frozen.hasCollection(coll)
 }
 
 // Get returns a copy of a key's value from the buffer or else from the store, or nil if the key
@@ -213,7 +213,7 @@ func (b *Buffer) WhileConsistent(ctx context.Context, look func() error) error {
 	b.mu.Lock()
 	defer b.mu.Unlock()
 	b.held--
-	b.wake()
+	b.wakeWaiters()
 	return err
 }
 
@@ -235,7 +235,7 @@ func (b *Buffer) Close(ctx context.Context) error {
 	case <-ctx.Done():
 		err = cmp.Or(err, ctx.Err())
 	}
-	b.budget.leave(b)
+	b.budget.removeBuffer(b)
 	b.mu.Lock()
 	defer b.mu.Unlock()
 	b.fail(dberr.New(dberr.NoLeader, "the replica of shard %d is closed", b.shard))
@@ -258,7 +258,7 @@ func (b *Buffer) fail(err error) {
 	if b.ageTimer != nil {
 		b.ageTimer.Stop()
 	}
-	b.wake()
+	b.wakeWaiters()
 }
 
 // await waits until holds returns true. The caller holds b.mu, which is released while waiting.
@@ -284,8 +284,8 @@ func (b *Buffer) await(ctx context.Context, holds func() bool) error {
 	return nil
 }
 
-// wake wakes all goroutines in await. The caller holds b.mu.
-func (b *Buffer) wake() {
+// wakeWaiters wakes all goroutines in await. The caller holds b.mu.
+func (b *Buffer) wakeWaiters() {
 	if b.changed != nil {
 		close(b.changed)
 		b.changed = nil
@@ -302,18 +302,18 @@ func (b *Buffer) requestFlush() {
 // requestFlushLocked schedules the filling table to be flushed as soon as possible. The caller holds b.mu.
 func (b *Buffer) requestFlushLocked() {
 	b.due = b.filling != nil
-	b.freeze()
+	b.startFlushIfDue()
 }
 
 // advance is called after a state change that may allow a flush to start or a waiter to proceed.
 // The caller holds b.mu.
 func (b *Buffer) advance() {
-	b.freeze()
-	b.wake()
+	b.startFlushIfDue()
+	b.wakeWaiters()
 }
 
-// freeze starts flushing the filling table, if a flush is due and possible. The caller holds b.mu.
-func (b *Buffer) freeze() {
+// startFlushIfDue starts flushing the filling table, if a flush is due and possible. The caller holds b.mu.
+func (b *Buffer) startFlushIfDue() {
 	if !b.due || b.open || b.frozen != nil || b.closed.Load() || b.err != nil {
 		return
 	}
@@ -324,7 +324,7 @@ func (b *Buffer) freeze() {
 	b.writer.Go(func() {
 		err := b.flushTable(t)
 		if err == nil {
-			err = b.retire(t)
+			err = b.retireTable(t)
 		}
 		if err == nil || err == errClosed {
 			return
@@ -376,8 +376,8 @@ func (b *Buffer) flushTable(t *table) error {
 	return b.db.Apply(batch, pebble.NoSync)
 }
 
-// retire releases a flushed table and advances the Behind record.
-func (b *Buffer) retire(t *table) (err error) {
+// retireTable releases a flushed table and advances the Behind record.
+func (b *Buffer) retireTable(t *table) (err error) {
 	b.behindMu.Lock()
 	defer b.behindMu.Unlock()
 	b.mu.Lock()

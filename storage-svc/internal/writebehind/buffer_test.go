@@ -68,7 +68,7 @@ func TestATableAgreesWithAMap(t *testing.T) {
 			switch n := rng.IntN(keys); rng.IntN(20) {
 			case 0:
 				end := min(keys, n+1+rng.IntN(30))
-				tb.cut(mvcc.AppendBare(nil, prefix(1, n)), mvcc.AppendBare(nil, prefix(1, end)))
+				tb.deleteRange(mvcc.AppendBare(nil, prefix(1, n)), mvcc.AppendBare(nil, prefix(1, end)))
 				for ; n < end; n++ {
 					want[n] = nil
 				}

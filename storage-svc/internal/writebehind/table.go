@@ -69,9 +69,9 @@ const (
 	deleted    = math.MaxUint32 // the value length that marks a delete
 )
 
-func (r record) era() uint32 { return binary.LittleEndian.Uint32(r) }
-func (r record) key() []byte { return r[recordHead:][:binary.LittleEndian.Uint32(r[4:])] }
-func (r record) room() int   { return int(binary.LittleEndian.Uint32(r[8:])) }
+func (r record) era() uint32   { return binary.LittleEndian.Uint32(r) }
+func (r record) key() []byte   { return r[recordHead:][:binary.LittleEndian.Uint32(r[4:])] }
+func (r record) capacity() int { return int(binary.LittleEndian.Uint32(r[8:])) }
 
 // value returns the record's value, or nil if the record is a delete.
 func (r record) value() []byte {
@@ -102,8 +102,8 @@ func (t *table) record(slot uint64) record {
 	return t.chunks[slot&(1<<placeBits-1)>>offsetBits][slot&(chunkBytes-1):]
 }
 
-// find returns the index slot of a key, or the empty slot where it would be inserted.
-func (t *table) find(key []byte) (slot *uint64, hash uint64) {
+// findSlot returns the index slot of a key, or the empty slot where it would be inserted.
+func (t *table) findSlot(key []byte) (slot *uint64, hash uint64) {
 	hash = maphash.Bytes(t.seed, key) >> placeBits
 	for i := hash; ; i++ {
 		slot = &t.slots[i&uint64(len(t.slots)-1)]
@@ -115,13 +115,13 @@ func (t *table) find(key []byte) (slot *uint64, hash uint64) {
 
 // put records a write. A nil value deletes the key.
 func (t *table) put(key, val []byte) {
-	slot, hash := t.find(key)
+	slot, hash := t.findSlot(key)
 	if *slot == 0 {
 		t.keys++
 		if coll := mvcc.CollectionOf(key); coll != t.lastOf {
 			t.lastOf, t.collections[coll] = coll, true
 		}
-	} else if r := t.record(*slot); len(val) <= r.room() {
+	} else if r := t.record(*slot); len(val) <= r.capacity() {
 		r.set(t.era, val)
 		return
 	}
@@ -171,8 +171,8 @@ func (t *table) grow() {
 	}
 }
 
-// cut records a non-empty range delete, without visiting any keys.
-func (t *table) cut(lower, upper []byte) {
+// deleteRange records a non-empty range delete, without visiting any keys.
+func (t *table) deleteRange(lower, upper []byte) {
 	t.era++
 	t.size += int64(cutBytes + len(lower) + len(upper))
 	c := cut{bytes.Clone(lower), bytes.Clone(upper), t.era}
@@ -212,7 +212,7 @@ func (t *table) get(key []byte) (val []byte, touched bool) {
 		return nil, false
 	}
 	era := t.cutAt(key)
-	if slot, _ := t.find(key); *slot != 0 {
+	if slot, _ := t.findSlot(key); *slot != 0 {
 		if r := t.record(*slot); r.era() >= era {
 			return r.value(), true
 		}
@@ -220,8 +220,8 @@ func (t *table) get(key []byte) (val []byte, touched bool) {
 	return nil, era > 0
 }
 
-// has reports whether the table has keys of a collection. t may be nil.
-func (t *table) has(coll catalog.ID) bool { return t != nil && t.collections[coll] }
+// hasCollection reports whether the table has keys of a collection. t may be nil.
+func (t *table) hasCollection(coll catalog.ID) bool { return t != nil && t.collections[coll] }
 
 // sorted yields, in order, the keys that no range delete hides, with their values. A nil value is a
 // delete.
