@@ -68,8 +68,8 @@ func (c *Config) Configure(set *config.Set) {
 	set.Check(c.Validate)
 }
 
-// shards returns the configuration of each shard.
-func (c *Config) shards() shard.Config {
+// shardConfig returns the configuration of each shard.
+func (c *Config) shardConfig() shard.Config {
 	s := shard.DefaultConfig()
 	s.SnapshotBytes, s.MaxTransaction, s.WorkMem = int64(c.SnapshotBytes), int64(c.MaxTxn), int64(c.WorkMem)
 	s.WriteOutAt, s.WriteBehind = int64(c.WriteOutAt), c.WriteBehind

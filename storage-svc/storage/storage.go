@@ -122,7 +122,7 @@ func (s *Service) Build(env *process.Env) error {
 	s.horizon, _ = members.(rpcclient.Horizon)
 	s.api = api.New(s.node, env.Directory(), s.catalog, s.cfg.MaxRequests)
 	s.api.LeaderTimeout = env.LeaderTimeout()
-	s.register(env.Metrics())
+	s.registerMetrics(env.Metrics())
 	s.api.Queues(env.Metrics(), s.metrics)
 	env.Serve(api.Guarded{API: s.api, Registries: env.Registries()})
 	env.Trouble(func() error {
@@ -150,10 +150,10 @@ func (s *Service) Build(env *process.Env) error {
 		s.leads = host.NewAnnouncer(s.node, d.Announce)
 		env.Go(lifecycle.ShardReplay, "leads", s.leads.Run, process.StopIn(lifecycle.DrainingControlPlane))
 	}
-	env.Go(lifecycle.ShardReplay, "placement", s.follow, process.StopIn(lifecycle.DrainingControlPlane))
-	env.Go(lifecycle.ShardReplay, "old versions", s.collect, process.StopIn(lifecycle.DrainingControlPlane))
+	env.Go(lifecycle.ShardReplay, "placement", s.followCatalog, process.StopIn(lifecycle.DrainingControlPlane))
+	env.Go(lifecycle.ShardReplay, "old versions", s.collectGarbage, process.StopIn(lifecycle.DrainingControlPlane))
 
-	env.Leave("shards", s.leave)
+	env.Leave("shards", s.transferLeadership)
 	closed := make(chan struct{})
 	env.Drain(lifecycle.DrainingDataPlane, "shards", func(ctx context.Context) error {
 		defer close(closed)
@@ -232,7 +232,7 @@ func (s *Service) openShards(ctx context.Context) error {
 			Behind:         writebehind.NewBudget(writebehind.DefaultBytes),
 			Memory:         s.memory, Runtimes: s.runtimes,
 			Space:  func() error { return diskFull(wal) },
-			Logger: s.log, Metrics: s.metrics, Fatal: s.fatal, IsAlive: s.lives, OnLeadership: led, Config: s.cfg.shards(),
+			Logger: s.log, Metrics: s.metrics, Fatal: s.fatal, IsAlive: s.lives, OnLeadership: led, Config: s.cfg.shardConfig(),
 		},
 	})
 	if err := h.Open(ctx); err != nil {
@@ -247,8 +247,8 @@ func (s *Service) openShards(ctx context.Context) error {
 // settleTimeout is how long startup waits for the shards to have leaders.
 const settleTimeout = 10 * time.Second
 
-// follow keeps the local replicas in line with the catalog.
-func (s *Service) follow(ctx context.Context) error {
+// followCatalog keeps the local replicas in line with the catalog.
+func (s *Service) followCatalog(ctx context.Context) error {
 	s.mu.Lock()
 	h := s.host
 	s.mu.Unlock()
@@ -258,8 +258,8 @@ func (s *Service) follow(ctx context.Context) error {
 	return h.Run(ctx)
 }
 
-// leave transfers the leadership of all local shards to other nodes.
-func (s *Service) leave(ctx context.Context) error {
+// transferLeadership transfers the leadership of all local shards to other nodes.
+func (s *Service) transferLeadership(ctx context.Context) error {
 	var mu sync.Mutex
 	var wg sync.WaitGroup
 	var err error
@@ -288,8 +288,8 @@ func diskFull(wal *raftlog.Log) error {
 	return dberr.Wrap(sp.Refused, dberr.DiskFull, "the disk is full: %d MB are free, %d MB are kept in reserve", sp.Free>>20, sp.Reserve>>20)
 }
 
-// collect periodically removes old versions, up to the horizon that the membership service allows.
-func (s *Service) collect(ctx context.Context) error {
+// collectGarbage periodically removes old versions, up to the horizon that the membership service allows.
+func (s *Service) collectGarbage(ctx context.Context) error {
 	if s.horizon == nil {
 		return nil
 	}
@@ -349,8 +349,8 @@ func (s *Service) closeLog() error {
 	return wal.Close()
 }
 
-// register adds the service's metrics.
-func (s *Service) register(r prometheus.Registerer) {
+// registerMetrics adds the service's metrics.
+func (s *Service) registerMetrics(r prometheus.Registerer) {
 	gauge := func(name, help string, f func(raftlog.Stats) float64) {
 		r.MustRegister(prometheus.NewGaugeFunc(prometheus.GaugeOpts{
 			Namespace: "nodedb", Subsystem: "log", Name: name, Help: help,
