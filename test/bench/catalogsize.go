@@ -49,7 +49,7 @@ func dumpRun(dir string) (Run, error) {
 		s, err := startNodeDB(fmt.Sprintf("%s/%d", dir, n))
 		if err == nil {
 			servers[n] = s
-			err = s.psql(numbered(n, "CREATE TABLE t%d (id int PRIMARY KEY, v text)")...)
+			err = s.runPsql(numberedStatements(n, "CREATE TABLE t%d (id int PRIMARY KEY, v text)")...)
 		}
 		if err != nil {
 			stop()
@@ -82,18 +82,18 @@ func grantRun(dir string) (Run, error) {
 			return 0, err
 		}
 		defer s.stop()
-		if err := s.psql("CREATE TABLE shared (id int)"); err != nil {
+		if err := s.runPsql("CREATE TABLE shared (id int)"); err != nil {
 			return 0, err
 		}
 		began := time.Now()
-		err = s.psql(numbered(n, "CREATE ROLE r%d; GRANT SELECT ON shared TO r%[1]d")...)
+		err = s.runPsql(numberedStatements(n, "CREATE ROLE r%d; GRANT SELECT ON shared TO r%[1]d")...)
 		return time.Since(began), err
 	}
 	return Run{Round: func() (float64, float64, error) { return timeBothSizes(grant) }}, nil
 }
 
-// numbered formats a statement with each number from 0 to n-1.
-func numbered(n int, format string) []string {
+// numberedStatements formats a statement with each number from 0 to n-1.
+func numberedStatements(n int, format string) []string {
 	statements := make([]string, n)
 	for i := range statements {
 		statements[i] = fmt.Sprintf(format, i)

@@ -38,7 +38,7 @@ func init() {
 				}{{"pgwire", &b.sql}, {"rpcclient", &b.rpc}} {
 					register(Benchmark{
 						Name: fmt.Sprintf("%s/%s-%d-%s", name, op, n, over.name), Unit: "op/s", Reference: etcdName,
-						AtLeast: bound, With: &b.fixture, Start: b.run(op, n, over.store),
+						AtLeast: bound, With: &b.fixture, Start: b.compareThroughput(op, n, over.store),
 					})
 				}
 			}
@@ -51,7 +51,7 @@ func (b *etcdComparison) open(o *owner, cfg cluster.Config) error {
 	if err != nil {
 		return err
 	}
-	b.etcd = &store{pids: e.pids, connect: func() (client, error) { return e.client(o) }}
+	b.etcd = &store{pids: e.pids, connect: func() (client, error) { return e.newClient(o) }}
 	c := cluster.Start(o, cfg)
 	if b.sql, err = sqlStore(o, c); err != nil {
 		return err
@@ -59,14 +59,14 @@ func (b *etcdComparison) open(o *owner, cfg cluster.Config) error {
 	if b.rpc, err = rpcStore(o, c); err != nil {
 		return err
 	}
-	if err = b.sql.fill(); err != nil {
+	if err = b.sql.fillKeys(); err != nil {
 		return err
 	}
-	return b.etcd.fill()
+	return b.etcd.fillKeys()
 }
 
-// run compares the throughput of NodeDB and etcd with n clients.
-func (b *etcdComparison) run(op operation, n int, ours **store) func(string) (Run, error) {
+// compareThroughput compares the throughput of NodeDB and etcd with n clients.
+func (b *etcdComparison) compareThroughput(op operation, n int, ours **store) func(string) (Run, error) {
 	return compareStores(op, n, ours, &b.etcd)
 }
 
@@ -75,16 +75,16 @@ func (b *etcdComparison) run(op operation, n int, ours **store) func(string) (Ru
 func compareStores(op operation, n int, ours, reference **store) func(string) (Run, error) {
 	return func(string) (Run, error) {
 		for _, s := range []*store{*ours, *reference} {
-			if _, err := s.connected(n); err != nil {
+			if _, err := s.ensureClients(n); err != nil {
 				return Run{}, err
 			}
 		}
-		return alternate(func(i int) (loadResult, error) { return [...]*store{*ours, *reference}[i].load(op, n, *loadTime) }), nil
+		return alternateSides(func(i int) (loadResult, error) { return [...]*store{*ours, *reference}[i].runLoad(op, n, *loadTime) }), nil
 	}
 }
 
-// alternate returns a run whose rounds load side 0, which is NodeDB, and then side 1.
-func alternate(side func(i int) (loadResult, error)) Run {
+// alternateSides returns a run whose rounds load side 0, which is NodeDB, and then side 1.
+func alternateSides(side func(i int) (loadResult, error)) Run {
 	var all [2][]loadResult
 	return Run{
 		Round: func() (float64, float64, error) {

@@ -80,8 +80,8 @@ func dialEtcd(urls ...string) (*clientv3.Client, error) {
 	return clientv3.New(clientv3.Config{Endpoints: urls, DialTimeout: 10 * time.Second, Logger: zap.NewNop()})
 }
 
-// client returns a client with its own connection to the leader, which saves etcd a forwarding hop.
-func (e *etcd) client(o *owner) (client, error) {
+// newClient returns a client with its own connection to the leader, which saves etcd a forwarding hop.
+func (e *etcd) newClient(o *owner) (client, error) {
 	c, err := dialEtcd(e.leader)
 	if err != nil {
 		return client{}, err

@@ -37,7 +37,7 @@ func init() {
 func failoverRun(end func(*cluster.Process), bound float64) func(string) (Run, error) {
 	return func(string) (Run, error) {
 		return Run{Round: func() (ms, reference float64, err error) {
-			err = failing.owner.do(func() error {
+			err = failing.owner.catchFatal(func() error {
 				p := failing.c.ShardLeader()
 				w, err := startWriters()
 				if err != nil {
@@ -45,7 +45,7 @@ func failoverRun(end func(*cluster.Process), bound float64) func(string) (Run, e
 				}
 				signalled := time.Now()
 				end(p)
-				longest, err := w.finish(signalled)
+				longest, err := w.finishWrites(signalled)
 				ms = float64(longest.Microseconds()) / 1e3
 				p.Start()
 				return err
@@ -75,7 +75,7 @@ type span struct{ from, to time.Time }
 
 // startWriters starts the writers and waits until each key was written once.
 func startWriters() (*writing, error) {
-	clients, err := failing.sql.connected(writers)
+	clients, err := failing.sql.ensureClients(writers)
 	if err != nil {
 		return nil, err
 	}
@@ -87,15 +87,15 @@ func startWriters() (*writing, error) {
 		w.done = append(w.done, done)
 		go func() {
 			defer close(done)
-			w.errs[i] = w.round(c, i)
+			w.errs[i] = w.writeKeys(c, i)
 			first.Done()
 			for w.errs[i] == nil {
 				select {
 				case <-w.ended:
-					w.errs[i] = w.round(c, i)
+					w.errs[i] = w.writeKeys(c, i)
 					return
 				default:
-					w.errs[i] = w.round(c, i)
+					w.errs[i] = w.writeKeys(c, i)
 				}
 			}
 		}()
@@ -104,8 +104,8 @@ func startWriters() (*writing, error) {
 	return w, nil
 }
 
-// round writes each of writer i's keys once.
-func (w *writing) round(c client, i int) error {
+// writeKeys writes each of writer i's keys once.
+func (w *writing) writeKeys(c client, i int) error {
 	for k := i; k < keysOfWriters; k += writers {
 		s := span{from: time.Now()}
 		for {
@@ -124,8 +124,8 @@ func (w *writing) round(c client, i int) error {
 	return nil
 }
 
-// finish makes the writers write all keys once more, and returns the longest wait after since.
-func (w *writing) finish(since time.Time) (longest time.Duration, err error) {
+// finishWrites makes the writers write all keys once more, and returns the longest wait after since.
+func (w *writing) finishWrites(since time.Time) (longest time.Duration, err error) {
 	for range writers {
 		w.ended <- struct{}{}
 	}

@@ -41,21 +41,21 @@ func newRawSync(dir string) (*rawSync, error) {
 	return r, f.Sync()
 }
 
-// around returns the mean of the sync rates measured before and after f, and the error of f.
-func (r *rawSync) around(f func() error) (float64, error) {
-	before, err := r.rate()
+// meanRateAround returns the mean of the sync rates measured before and after f, and the error of f.
+func (r *rawSync) meanRateAround(f func() error) (float64, error) {
+	before, err := r.measureSyncRate()
 	if err != nil {
 		return 0, err
 	}
 	if err := f(); err != nil {
 		return 0, err
 	}
-	after, err := r.rate()
+	after, err := r.measureSyncRate()
 	return (before + after) / 2, err
 }
 
-// rate returns syncs per second.
-func (r *rawSync) rate() (float64, error) {
+// measureSyncRate returns syncs per second.
+func (r *rawSync) measureSyncRate() (float64, error) {
 	n := 0
 	began := time.Now()
 	for time.Since(began) < roundTime/2 {

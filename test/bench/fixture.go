@@ -15,16 +15,16 @@ type fixture struct {
 	err   error // the reason why the fixture failed to start
 }
 
-// begin starts the fixture in a new directory below parent, unless it has already started or
+// ensureStarted starts the fixture in a new directory below parent, unless it has already started or
 // failed.
-func (f *fixture) begin(parent string) error {
+func (f *fixture) ensureStarted(parent string) error {
 	if f.owner != nil || f.err != nil {
 		return f.err
 	}
 	o, err := newOwner(parent)
 	if err == nil {
-		if err = o.do(func() error { return f.start(o) }); err != nil {
-			o.end()
+		if err = o.catchFatal(func() error { return f.start(o) }); err != nil {
+			o.runCleanups()
 		}
 	}
 	if f.err = err; err == nil {
@@ -33,10 +33,10 @@ func (f *fixture) begin(parent string) error {
 	return err
 }
 
-// end stops everything that begin started.
-func (f *fixture) end() {
+// tearDown stops everything that begin started.
+func (f *fixture) tearDown() {
 	if f != nil && f.owner != nil {
-		f.owner.end()
+		f.owner.runCleanups()
 		f.owner = nil
 	}
 }
@@ -58,8 +58,8 @@ func newOwner(parent string) (*owner, error) {
 	return &owner{dir: dir}, err
 }
 
-// do runs f and returns its error, or the message that it passed to Fatal.
-func (o *owner) do(f func() error) (err error) {
+// catchFatal runs f and returns its error, or the message that it passed to Fatal.
+func (o *owner) catchFatal(f func() error) (err error) {
 	defer func() {
 		switch r := recover().(type) {
 		case nil:
@@ -72,8 +72,8 @@ func (o *owner) do(f func() error) (err error) {
 	return f()
 }
 
-// end runs the cleanup functions in reverse order.
-func (o *owner) end() {
+// runCleanups runs the cleanup functions in reverse order.
+func (o *owner) runCleanups() {
 	for i := len(o.cleanups) - 1; i >= 0; i-- {
 		o.cleanups[i]()
 	}

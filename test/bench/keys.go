@@ -78,7 +78,7 @@ func init() {
 	s := &shop{}
 	s.start = s.open
 	for name, sql := range byKeys {
-		register(Benchmark{Name: "keys/" + name, Unit: "us", Reference: pgName, AtMost: 3, With: &s.fixture, Start: s.run(sql)})
+		register(Benchmark{Name: "keys/" + name, Unit: "us", Reference: pgName, AtMost: 3, With: &s.fixture, Start: s.compareLatency(sql)})
 	}
 }
 
@@ -109,7 +109,7 @@ func fillShop(o *owner, s *server) (*pgx.Conn, error) {
 		sql = append(sql, fmt.Sprintf(`CREATE TABLE z%d (id int PRIMARY KEY, next int)`, i),
 			fmt.Sprintf(`INSERT INTO z%d SELECT i, i * %d %% 11 FROM generate_series(1, 10) i`, i, 1+i%10))
 	}
-	if err := s.psql(append(sql, `VACUUM`, `ANALYZE`)...); err != nil {
+	if err := s.runPsql(append(sql, `VACUUM`, `ANALYZE`)...); err != nil {
 		return nil, err
 	}
 	arg := func(flag string) string { return s.args[slices.Index(s.args, flag)+1] }
@@ -121,9 +121,9 @@ func fillShop(o *owner, s *server) (*pgx.Conn, error) {
 	return c, err
 }
 
-// run compares the mean latency of a statement. The two servers alternate every few milliseconds,
+// compareLatency compares the mean latency of a statement. The two servers alternate every few milliseconds,
 // get the same parameters, and must return the same results.
-func (s *shop) run(sql string) func(string) (Run, error) {
+func (s *shop) compareLatency(sql string) func(string) (Run, error) {
 	next := 0
 	round := func() (float64, float64, error) {
 		var ours, reference time.Duration

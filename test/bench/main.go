@@ -125,14 +125,14 @@ func main() {
 			continue
 		}
 		if with != b.With {
-			with.end()
+			with.tearDown()
 			with = b.With
 		}
 		r := b.measure(*dir, *rounds)
 		failed = failed || r.Error != ""
 		r.print(os.Stdout, *asJSON)
 	}
-	with.end()
+	with.tearDown()
 	if failed {
 		os.Exit(1)
 	}
@@ -152,7 +152,7 @@ func (b *Benchmark) measure(parent string, rounds int) Result {
 
 func (b *Benchmark) run(parent string, rounds int, r *Result) error {
 	if b.With != nil {
-		if err := b.With.begin(parent); err != nil {
+		if err := b.With.ensureStarted(parent); err != nil {
 			return err
 		}
 	}

@@ -45,7 +45,7 @@ func (d *protocolStores) open(o *owner) error {
 	if _, err := pool.Query(context.Background(), createStore); err != nil {
 		return err
 	}
-	return d.pg.fill()
+	return d.pg.fillKeys()
 }
 
 // nativeClient returns a client that runs a prepared statement, as the pgwire client does.

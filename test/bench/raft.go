@@ -27,7 +27,7 @@ func init() {
 	register(
 		Benchmark{Name: "log/1-writer", Unit: "op/s", Reference: rawName, AtLeast: 0.7, Start: logRun(1)},
 		Benchmark{Name: "log/16-groups", Unit: "op/s", Reference: rawName, AtLeast: 1.5, Start: logRun(16)},
-		Benchmark{Name: "log/validation", Unit: "MB/s", Reference: "300 MB/s", AtLeast: 1, Start: validation},
+		Benchmark{Name: "log/validation", Unit: "MB/s", Reference: "300 MB/s", AtLeast: 1, Start: logScanRun},
 		Benchmark{Name: "raft/1-node-1-proposer", Unit: "op/s", Reference: rawName, AtLeast: 0.6, Start: raftRun(load{nodes: 1, groups: 1, proposers: 1}, perSecond)},
 		Benchmark{Name: "raft/1-node-16x16", Unit: "op/s", Reference: rawName, AtLeast: 4, Start: raftRun(load{nodes: 1, groups: 16, proposers: 16}, perSecond)},
 		Benchmark{Name: "raft/1-node-16x128-coalesced", Unit: "op/s", Reference: rawName, AtLeast: 10, Start: raftRun(load{nodes: 1, groups: 16, proposers: 128, coalesce: true}, perSecond)},
@@ -39,9 +39,9 @@ func init() {
 		Benchmark{Name: "raft/3-nodes-16x512-slow-disk", Unit: "op/s", Reference: rawName + " + 2 ms", AtLeast: 40, Start: raftRun(load{nodes: 3, groups: 16, proposers: 512, coalesce: true, slow: 2 * time.Millisecond}, perSecond)},
 		Benchmark{Name: "raft/3-nodes-128-readers", Unit: "read/s", Reference: "VerifyLeader each", AtLeast: 3, Start: raftRun(load{nodes: 3, groups: 1}, readsPerSecond)},
 		Benchmark{Name: "raft/3-nodes-128-readers-calls", Unit: "call", Reference: "reads", AtMost: 0.05, Start: raftRun(load{nodes: 3, groups: 1}, callsPerRead)},
-		Benchmark{Name: "raft/3-nodes-64-groups-idle", Unit: "core", Reference: "0.08 core", AtMost: 1, Start: idle(3)},
-		Benchmark{Name: "raft/64-groups-idle", Unit: "core", Reference: "0.08 core", AtMost: 1, Start: idle(1)},
-		Benchmark{Name: "raft/ready", Unit: "ms", Reference: "100 ms", AtMost: 1, Start: ready},
+		Benchmark{Name: "raft/3-nodes-64-groups-idle", Unit: "core", Reference: "0.08 core", AtMost: 1, Start: idleGroupsRun(3)},
+		Benchmark{Name: "raft/64-groups-idle", Unit: "core", Reference: "0.08 core", AtMost: 1, Start: idleGroupsRun(1)},
+		Benchmark{Name: "raft/ready", Unit: "ms", Reference: "100 ms", AtMost: 1, Start: groupsReadyRun},
 	)
 }
 
@@ -58,7 +58,7 @@ func logRun(groups int) func(string) (Run, error) {
 		}
 		next := make([]uint64, groups)
 		round := func() (ours, f float64, err error) {
-			f, err = raw.around(func() error {
+			f, err = raw.meanRateAround(func() error {
 				ours = logRound(l, next)
 				return l.Err()
 			})
@@ -92,8 +92,8 @@ func logRound(l *raftlog.Log, next []uint64) float64 {
 	return float64(n.Load()) / time.Since(began).Seconds()
 }
 
-// validation measures how fast Open scans a 128 MiB log.
-func validation(dir string) (Run, error) {
+// logScanRun measures how fast Open scans a 128 MiB log.
+func logScanRun(dir string) (Run, error) {
 	dir = filepath.Join(dir, "log")
 	l, err := raftlog.Open(dir, raftlog.Options{})
 	if err != nil {
@@ -273,9 +273,9 @@ func (c *replicas) stop() {
 	}
 }
 
-// drive proposes 200-byte commands for one round. It returns the number of commands applied, the
+// driveLoad proposes 200-byte commands for one round. It returns the number of commands applied, the
 // number of syncs that the first node made for them, and the elapsed time.
-func (c *replicas) drive(l load) (ops float64, syncs float64, took time.Duration) {
+func (c *replicas) driveLoad(l load) (ops float64, syncs float64, took time.Duration) {
 	var wg sync.WaitGroup
 	var n atomic.Int64
 	before := c.logs[0].Stats().Syncs
@@ -291,16 +291,16 @@ func (c *replicas) drive(l load) (ops float64, syncs float64, took time.Duration
 				return func() error { _, _, err := f.Wait(context.Background()); return err }
 			}).propose
 		}
-		l.propose(&wg, &n, began, propose)
+		l.startProposers(&wg, &n, began, propose)
 	}
 	wg.Wait()
 	took = time.Since(began)
 	return float64(n.Load()), float64(c.logs[0].Stats().Syncs - before), took
 }
 
-// propose starts a group's proposers. Each proposes one command after another until the round ends.
+// startProposers starts a group's proposers. Each proposes one command after another until the round ends.
 // n counts the successful proposals.
-func (l load) propose(wg *sync.WaitGroup, n *atomic.Int64, began time.Time, propose func(done chan bool) bool) {
+func (l load) startProposers(wg *sync.WaitGroup, n *atomic.Int64, began time.Time, propose func(done chan bool) bool) {
 	for range l.proposers / l.groups {
 		wg.Go(func() {
 			done, mine := make(chan bool, 1), int64(0)
@@ -333,11 +333,11 @@ func (c *coalescer) propose(done chan bool) bool {
 	c.mu.Lock()
 	c.waiting = append(c.waiting, done)
 	c.mu.Unlock()
-	c.send()
+	c.sendBatch()
 	return <-done
 }
 
-func (c *coalescer) send() {
+func (c *coalescer) sendBatch() {
 	c.mu.Lock()
 	if c.flying >= 2 || len(c.waiting) == 0 {
 		c.mu.Unlock()
@@ -354,7 +354,7 @@ func (c *coalescer) send() {
 		c.mu.Lock()
 		c.flying--
 		c.mu.Unlock()
-		c.send()
+		c.sendBatch()
 		for _, done := range batch {
 			done <- err == nil
 		}
@@ -365,8 +365,8 @@ func (c *coalescer) send() {
 type measure func(c *replicas, raw *rawSync, l load) (ours, reference float64, err error)
 
 func perSecond(c *replicas, raw *rawSync, l load) (ours, reference float64, err error) {
-	reference, err = raw.around(func() error {
-		ops, _, took := c.drive(l)
+	reference, err = raw.meanRateAround(func() error {
+		ops, _, took := c.driveLoad(l)
 		ours = ops / took.Seconds()
 		return nil
 	})
@@ -374,7 +374,7 @@ func perSecond(c *replicas, raw *rawSync, l load) (ours, reference float64, err 
 }
 
 func syncsPerOp(c *replicas, _ *rawSync, l load) (float64, float64, error) {
-	ops, syncs, _ := c.drive(l)
+	ops, syncs, _ := c.driveLoad(l)
 	return syncs, max(ops, 1), nil
 }
 
@@ -393,8 +393,8 @@ func raftRun(l load, m measure) func(string) (Run, error) {
 	}
 }
 
-// idle measures the CPU usage of 64 idle groups, summed over all nodes.
-func idle(nodes int) func(dir string) (Run, error) {
+// idleGroupsRun measures the CPU usage of 64 idle groups, summed over all nodes.
+func idleGroupsRun(nodes int) func(dir string) (Run, error) {
 	return func(dir string) (Run, error) {
 		c, err := startReplicas(dir, load{nodes: nodes, groups: 64})
 		if err != nil {
@@ -412,8 +412,8 @@ func idle(nodes int) func(dir string) (Run, error) {
 	}
 }
 
-// read has 128 readers confirm leadership for one round, and returns the reads per second.
-func (c *replicas) read(confirm func() error) (float64, error) {
+// measureReads has 128 readers confirm leadership for one round, and returns the reads per second.
+func (c *replicas) measureReads(confirm func() error) (float64, error) {
 	const readers = 128
 	var wg sync.WaitGroup
 	var n atomic.Int64
@@ -433,12 +433,12 @@ func (c *replicas) read(confirm func() error) (float64, error) {
 	return float64(n.Load()) / time.Since(began).Seconds(), errors.Join(errs...)
 }
 
-func (c *replicas) confirm() error { return c.leaders[0].Confirm(context.Background()) }
+func (c *replicas) confirmLeadership() error { return c.leaders[0].Confirm(context.Background()) }
 
 func readsPerSecond(c *replicas, _ *rawSync, _ load) (ours, reference float64, err error) {
-	reference, err = c.read(func() error { return c.leaders[0].Raft().VerifyLeader().Error() })
+	reference, err = c.measureReads(func() error { return c.leaders[0].Raft().VerifyLeader().Error() })
 	if err == nil {
-		ours, err = c.read(c.confirm)
+		ours, err = c.measureReads(c.confirmLeadership)
 	}
 	return ours, reference, err
 }
@@ -446,7 +446,7 @@ func readsPerSecond(c *replicas, _ *rawSync, _ load) (ours, reference float64, e
 func callsPerRead(c *replicas, _ *rawSync, _ load) (ours, reference float64, err error) {
 	before := c.wires.Calls(wire.RaftConfirm)
 	began := time.Now()
-	rate, err := c.read(c.confirm)
+	rate, err := c.measureReads(c.confirmLeadership)
 	return float64(c.wires.Calls(wire.RaftConfirm) - before), max(1, rate*time.Since(began).Seconds()), err
 }
 
@@ -456,8 +456,8 @@ func cpuTime() (time.Duration, error) {
 	return time.Duration(u.Utime.Nano() + u.Stime.Nano()), err
 }
 
-// ready measures the time from an empty directory until all groups have a leader.
-func ready(dir string) (Run, error) {
+// groupsReadyRun measures the time from an empty directory until all groups have a leader.
+func groupsReadyRun(dir string) (Run, error) {
 	n := 0
 	return Run{Round: func() (float64, float64, error) {
 		n++

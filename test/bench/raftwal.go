@@ -78,14 +78,14 @@ func (w *walGroups) stop() {
 	}
 }
 
-// drive proposes 200-byte commands for one round and returns the commands applied per second.
+// driveLoad proposes 200-byte commands for one round and returns the commands applied per second.
 // Waiting commands share an entry, as they do on NodeDB's side.
-func (w *walGroups) drive(l load) float64 {
+func (w *walGroups) driveLoad(l load) float64 {
 	var wg sync.WaitGroup
 	var n atomic.Int64
 	began := time.Now()
 	for _, r := range w.rafts {
-		l.propose(&wg, &n, began, newCoalescer(func(data []byte) func() error { return r.Apply(data, 0).Error }).propose)
+		l.startProposers(&wg, &n, began, newCoalescer(func(data []byte) func() error { return r.Apply(data, 0).Error }).propose)
 	}
 	wg.Wait()
 	return float64(n.Load()) / time.Since(began).Seconds()
@@ -105,8 +105,8 @@ func compareWithRaftWAL(l load) func(string) (Run, error) {
 		}
 		return Run{
 			Round: func() (float64, float64, error) {
-				ops, _, took := c.drive(l)
-				return ops / took.Seconds(), w.drive(l), nil
+				ops, _, took := c.driveLoad(l)
+				return ops / took.Seconds(), w.driveLoad(l), nil
 			},
 			Stop: func() { c.stop(); w.stop() },
 		}, nil

@@ -48,11 +48,11 @@ type redisLoad struct {
 func init() {
 	const key, random = "key:__rand_int__", "__rand_int__"
 	value := strings.Repeat("x", redisValue)
-	empty := func(s *keyServer, _ int) error { return s.do("DEL", "list") }
+	empty := func(s *keyServer, _ int) error { return s.execCommand("DEL", "list") }
 	filled := func(s *keyServer, n int) error {
 		// redis-benchmark finishes every pipeline that it starts, so it may send more than n
 		// commands.
-		return cmp.Or(empty(s, n), s.push("list", value, n+16*redisClients))
+		return cmp.Or(empty(s, n), s.pushElements("list", value, n+16*redisClients))
 	}
 	p := &redisPair{}
 	p.start = p.open
@@ -71,7 +71,7 @@ func init() {
 		for pipeline, bound := range map[int]float64{1: l.single, 16: l.piped} {
 			register(Benchmark{
 				Name: fmt.Sprintf("redis/%s-pipeline-%d", name, pipeline), Unit: "op/s", Reference: redisName,
-				AtLeast: bound, With: &p.fixture, Start: p.run(l, pipeline),
+				AtLeast: bound, With: &p.fixture, Start: p.compareRates(l, pipeline),
 			})
 		}
 	}
@@ -91,21 +91,21 @@ func (p *redisPair) open(o *owner) (err error) {
 	}
 	o.Cleanup(s.stop)
 	p.sides[0] = &keyServer{addr: addr, password: "bench", pids: []int{s.pid}}
-	return p.fill()
+	return p.fillKeys()
 }
 
-func (p *redisPair) fill() error {
-	return cmp.Or(p.sides[0].fill(*redisKeys, redisValue), p.sides[1].fill(*redisKeys, redisValue))
+func (p *redisPair) fillKeys() error {
+	return cmp.Or(p.sides[0].fillKeys(*redisKeys, redisValue), p.sides[1].fillKeys(*redisKeys, redisValue))
 }
 
-// run compares the rates that redis-benchmark reaches. redis-benchmark takes a number of requests
+// compareRates compares the rates that redis-benchmark reaches. redis-benchmark takes a number of requests
 // and not a duration, so each measured rate determines the number for the next run.
-func (p *redisPair) run(l redisLoad, pipeline int) func(string) (Run, error) {
+func (p *redisPair) compareRates(l redisLoad, pipeline int) func(string) (Run, error) {
 	return func(string) (Run, error) {
 		least := 2 * redisClients * pipeline
 		requests := [2]int{least, least}
 		side := func(i int) (loadResult, error) {
-			f, err := p.sides[i].benchmark(l, pipeline, requests[i])
+			f, err := p.sides[i].runRedisBenchmark(l, pipeline, requests[i])
 			requests[i] = max(least, int(f.rate*loadTime.Seconds()))
 			return f, err
 		}
@@ -114,7 +114,7 @@ func (p *redisPair) run(l redisLoad, pipeline int) func(string) (Run, error) {
 				return Run{}, err
 			}
 		}
-		return alternate(side), nil
+		return alternateSides(side), nil
 	}
 }
 
@@ -124,7 +124,7 @@ func startRedis(o *owner, args ...string) (*keyServer, error) {
 		return nil, skipped("redis-server is missing (Debian: redis-server)")
 	}
 	s := &keyServer{addr: peer.Redis(o, append(args, "--appendonly", "yes", "--appendfsync", "always")...)}
-	info, err := s.ask("INFO", "server")
+	info, err := s.sendCommand("INFO", "server")
 	if err != nil {
 		return nil, err
 	}
@@ -134,8 +134,8 @@ func startRedis(o *owner, args ...string) (*keyServer, error) {
 	return s, err
 }
 
-// benchmark sends n requests with redis-benchmark.
-func (s *keyServer) benchmark(l redisLoad, pipeline, n int) (f loadResult, err error) {
+// runRedisBenchmark sends n requests with redis-benchmark.
+func (s *keyServer) runRedisBenchmark(l redisLoad, pipeline, n int) (f loadResult, err error) {
 	if l.before != nil {
 		if err := l.before(s, n); err != nil {
 			return f, err
@@ -173,9 +173,9 @@ func (s *keyServer) dial() (*redisdiff.Conn, error) {
 	return redisdiff.Dial(s.addr, []string{"AUTH", s.password})
 }
 
-// send sends commands as one pipeline and returns the text of the last reply. It returns an error
+// sendCommands sends commands as one pipeline and returns the text of the last reply. It returns an error
 // reply as an error.
-func send(c *redisdiff.Conn, commands ...[]string) (string, error) {
+func sendCommands(c *redisdiff.Conn, commands ...[]string) (string, error) {
 	rest, err := c.Do(false, commands)
 	var t resp.Token
 	for err == nil && len(rest) > 0 {
@@ -186,25 +186,25 @@ func send(c *redisdiff.Conn, commands ...[]string) (string, error) {
 	return string(t.Text), err
 }
 
-// ask sends one command over a new connection.
-func (s *keyServer) ask(args ...string) (string, error) {
+// sendCommand sends one command over a new connection.
+func (s *keyServer) sendCommand(args ...string) (string, error) {
 	c, err := s.dial()
 	if err != nil {
 		return "", err
 	}
 	defer c.Close()
-	return send(c, args)
+	return sendCommands(c, args)
 }
 
-// do is like ask, but discards the reply.
-func (s *keyServer) do(args ...string) error {
-	_, err := s.ask(args...)
+// execCommand is like ask, but discards the reply.
+func (s *keyServer) execCommand(args ...string) error {
+	_, err := s.sendCommand(args...)
 	return err
 }
 
-// bulk sends n items in commands of 1,000 items each. A command starts with first, and item appends
+// sendInBatches sends n items in commands of 1,000 items each. A command starts with first, and item appends
 // the arguments for each item.
-func (s *keyServer) bulk(n int, first []string, item func(args []string, i int) []string) error {
+func (s *keyServer) sendInBatches(n int, first []string, item func(args []string, i int) []string) error {
 	c, err := s.dial()
 	if err != nil {
 		return err
@@ -216,7 +216,7 @@ func (s *keyServer) bulk(n int, first []string, item func(args []string, i int) 
 		for i := from; i < min(from+1000, n); i++ {
 			args = item(args, i)
 		}
-		_, err = send(c, args)
+		_, err = sendCommands(c, args)
 	}
 	return err
 }
@@ -235,12 +235,12 @@ func valueOf(i, size int) string {
 	return string(b[:size])
 }
 
-// fill sets the first n keys.
-func (s *keyServer) fill(n, size int) error {
-	return s.bulk(n, []string{"MSET"}, func(args []string, i int) []string { return append(args, redisKey(i), valueOf(i, size)) })
+// fillKeys sets the first n keys.
+func (s *keyServer) fillKeys(n, size int) error {
+	return s.sendInBatches(n, []string{"MSET"}, func(args []string, i int) []string { return append(args, redisKey(i), valueOf(i, size)) })
 }
 
-// push adds n elements to a list.
-func (s *keyServer) push(list, value string, n int) error {
-	return s.bulk(n, []string{"LPUSH", list}, func(args []string, _ int) []string { return append(args, value) })
+// pushElements adds n elements to a list.
+func (s *keyServer) pushElements(list, value string, n int) error {
+	return s.sendInBatches(n, []string{"LPUSH", list}, func(args []string, _ int) []string { return append(args, value) })
 }

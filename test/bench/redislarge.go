@@ -43,10 +43,10 @@ func init() {
 		round                 func() (ours, reference float64, err error)
 	}{
 		{"key-bytes", "MB", "half of --kv-memory", 1, l.keyBytes},
-		{"resident", "MB", "the empty process", 0, l.resident},
-		{"get-after-kill", "ms", "1000 ms", 30, l.afterEnd(syscall.SIGKILL, l.get)},
-		{"get-after-stop", "ms", "1000 ms", 30, l.afterEnd(syscall.SIGTERM, l.get)},
-		{"dbsize-after-kill", "ms", "1000 ms", 30, l.afterEnd(syscall.SIGKILL, l.count)},
+		{"resident", "MB", "the empty process", 0, l.residentMemory},
+		{"get-after-kill", "ms", "1000 ms", 30, l.afterEnd(syscall.SIGKILL, l.getRandomKey)},
+		{"get-after-stop", "ms", "1000 ms", 30, l.afterEnd(syscall.SIGTERM, l.getRandomKey)},
+		{"dbsize-after-kill", "ms", "1000 ms", 30, l.afterEnd(syscall.SIGKILL, l.checkKeyCount)},
 		{"wait-list-pushed", "ms", "100 ms", 1, l.longestWait(l.deleteList, l.pushList)},
 		{"wait-list-loaded", "ms", "100 ms", 1, l.longestWait(l.coldList, l.loadList)},
 		{"wait-list-read", "ms", "100 ms", 1, l.longestWait(l.newList, l.readList)},
@@ -70,7 +70,7 @@ func (l *large) open(o *owner) (err error) {
 	if l.empty, _, err = residentMB(l.process.pid); err != nil {
 		return err
 	}
-	return l.fill(*largeKeys, largeValue)
+	return l.fillKeys(*largeKeys, largeValue)
 }
 
 func (l *large) launch() error {
@@ -81,8 +81,8 @@ func (l *large) launch() error {
 	return err
 }
 
-// signal ends the process with a signal and waits until it has exited.
-func (l *large) signal(s syscall.Signal) error {
+// stopWithSignal ends the process with a signal and waits until it has exited.
+func (l *large) stopWithSignal(s syscall.Signal) error {
 	if s != syscall.SIGTERM { // stop sends SIGTERM itself
 		if err := syscall.Kill(l.process.pid, s); err != nil {
 			return err
@@ -109,32 +109,32 @@ func (l *large) keyBytes() (mb, limit float64, err error) {
 	return mb / 1e6, float64(*largeMemory<<20) / 2e6, nil
 }
 
-func (l *large) resident() (mb, empty float64, err error) {
+func (l *large) residentMemory() (mb, empty float64, err error) {
 	mb, _, err = residentMB(l.process.pid)
 	return mb, l.empty, err
 }
 
-// expect sends a command and checks its reply.
-func (l *large) expect(want string, args ...string) error {
-	got, err := l.ask(args...)
+// expectReply sends a command and checks its reply.
+func (l *large) expectReply(want string, args ...string) error {
+	got, err := l.sendCommand(args...)
 	if err == nil && got != want {
 		return fmt.Errorf("%s: got %q, want %q", args, got, want)
 	}
 	return err
 }
 
-func (l *large) get() error {
+func (l *large) getRandomKey() error {
 	i := rand.IntN(*largeKeys)
-	return l.expect(valueOf(i, largeValue), "GET", redisKey(i))
+	return l.expectReply(valueOf(i, largeValue), "GET", redisKey(i))
 }
 
-func (l *large) count() error { return l.expect(strconv.Itoa(*largeKeys), "DBSIZE") }
+func (l *large) checkKeyCount() error { return l.expectReply(strconv.Itoa(*largeKeys), "DBSIZE") }
 
 // afterEnd measures the time from a restart until f returns. The previous process is ended by
 // signal s just after it has rewritten a twentieth of the keys.
 func (l *large) afterEnd(s syscall.Signal, f func() error) func() (float64, float64, error) {
 	return func() (float64, float64, error) {
-		if err := cmp.Or(l.fill(*largeKeys/20, largeValue), l.signal(s)); err != nil {
+		if err := cmp.Or(l.fillKeys(*largeKeys/20, largeValue), l.stopWithSignal(s)); err != nil {
 			return 0, 0, err
 		}
 		began := time.Now()
@@ -145,23 +145,23 @@ func (l *large) afterEnd(s syscall.Signal, f func() error) func() (float64, floa
 
 const listElement = "sixteen bytes..."
 
-func (l *large) deleteList() error { return l.do("DEL", "list") }
-func (l *large) pushList() error   { return l.push("list", listElement, *largeList) }
+func (l *large) deleteList() error { return l.execCommand("DEL", "list") }
+func (l *large) pushList() error   { return l.pushElements("list", listElement, *largeList) }
 func (l *large) loadList() error {
-	return l.expect(listElement, "LINDEX", "list", strconv.Itoa(*largeList/2))
+	return l.expectReply(listElement, "LINDEX", "list", strconv.Itoa(*largeList/2))
 }
-func (l *large) readList() error { return l.expect(listElement, "LRANGE", "list", "0", "-1") }
+func (l *large) readList() error { return l.expectReply(listElement, "LRANGE", "list", "0", "-1") }
 func (l *large) newList() error  { return cmp.Or(l.deleteList(), l.pushList()) }
 
 // coldList creates a list that is only on disk. DBSIZE waits for the startup scan of the keys, so
 // that the scan is not measured.
 func (l *large) coldList() error {
-	return cmp.Or(l.newList(), l.signal(syscall.SIGTERM), l.launch(), l.do("DBSIZE"))
+	return cmp.Or(l.newList(), l.stopWithSignal(syscall.SIGTERM), l.launch(), l.execCommand("DBSIZE"))
 }
 
 // popList pops half of the list, 1,000 elements at a time.
 func (l *large) popList() error {
-	return l.bulk(*largeList/2, []string{"RPOP", "list", "1000"}, func(args []string, _ int) []string { return args })
+	return l.sendInBatches(*largeList/2, []string{"RPOP", "list", "1000"}, func(args []string, _ int) []string { return args })
 }
 
 // longestWait measures the highest latency of one client's sequential GETs while another client
@@ -177,7 +177,7 @@ func (l *large) longestWait(before, f func() error) func() (float64, float64, er
 		}
 		defer c.Close()
 		get := []string{"GET", redisKey(0)}
-		_, err = send(c, get) // load the key into memory
+		_, err = sendCommands(c, get) // load the key into memory
 		var over atomic.Bool
 		done := make(chan error, 1)
 		go func() {
@@ -188,7 +188,7 @@ func (l *large) longestWait(before, f func() error) func() (float64, float64, er
 		for last := false; !last && err == nil; {
 			last = over.Load()
 			began := time.Now()
-			_, err = send(c, get)
+			_, err = sendCommands(c, get)
 			longest = max(longest, time.Since(began))
 		}
 		return float64(longest.Microseconds()) / 1e3, 100, cmp.Or(<-done, err)

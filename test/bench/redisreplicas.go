@@ -40,7 +40,7 @@ func (p *redisPair) openReplicas(o *owner) error {
 		}
 		primary.pids = append(primary.pids, replica.pids...)
 	}
-	if n, err := primary.ask("WAIT", "2", "30000"); err != nil || n != "2" {
+	if n, err := primary.sendCommand("WAIT", "2", "30000"); err != nil || n != "2" {
 		return cmp.Or(err, fmt.Errorf("%s replicas of Redis follow, want 2", n))
 	}
 	cfg := clusterOf(0, 0, 4)
@@ -48,7 +48,7 @@ func (p *redisPair) openReplicas(o *owner) error {
 	c := cluster.Start(o, cfg)
 	c.AwaitEven("node-1", "node-2", "node-3")
 	p.sides = [2]*keyServer{{addr: c.Named(c.Home().Leader).Redis(), password: cluster.Password, pids: pidsOf(c.All())}, primary}
-	return p.fill()
+	return p.fillKeys()
 }
 
 // runReplicas compares command rates. Redis receives WAIT 1 after each pipeline of writes, so that
@@ -68,8 +68,8 @@ func (p *redisPair) runReplicas(op operation, pipeline int) func(string) (Run, e
 				stores[i].clients = append(stores[i].clients, client{put: func(string, []byte) error { return l.sendPipeline() }})
 			}
 		}
-		return alternate(func(i int) (loadResult, error) {
-			f, err := stores[i].load(puts, redisClients, *loadTime) // each put sends a whole pipeline
+		return alternateSides(func(i int) (loadResult, error) {
+			f, err := stores[i].runLoad(puts, redisClients, *loadTime) // each put sends a whole pipeline
 			n := float64(pipeline)
 			return loadResult{rate: f.rate * n, client: f.client / n, server: f.server / n}, err
 		}), nil

@@ -49,7 +49,7 @@ func startCPULimited(o *owner) error {
 		if *s, err = sqlStore(o, c); err != nil {
 			return err
 		}
-		if err := (*s).fill(); err != nil {
+		if err := (*s).fillKeys(); err != nil {
 			return err
 		}
 		for _, p := range append(c.Of(cluster.Gateway), c.Of(cluster.Frontend)...) {
@@ -65,11 +65,11 @@ func scaleRun(op operation) func(string) (Run, error) {
 	const clients = 1000
 	return func(string) (Run, error) {
 		return Run{Round: func() (float64, float64, error) {
-			two, err := cpuLimited.two.load(op, clients, *loadTime)
+			two, err := cpuLimited.two.runLoad(op, clients, *loadTime)
 			if err != nil {
 				return 0, 0, err
 			}
-			one, err := cpuLimited.one.load(op, clients, *loadTime)
+			one, err := cpuLimited.one.runLoad(op, clients, *loadTime)
 			return two.rate, one.rate, err
 		}}, nil
 	}

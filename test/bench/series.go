@@ -205,7 +205,7 @@ func (s *seriesTrio) querySQL(q *seriesQuery, client int, from time.Time, hosts 
 func (s *seriesTrio) queryVictoria(q *seriesQuery, _ int, from time.Time, hosts []string) error {
 	text := fmt.Sprintf(q.promQL, strings.Join(hosts, "|"))
 	// PromQL labels a bucket with its end.
-	answer, err := fetch(s.victoria, fmt.Sprintf("/api/v1/query_range?start=%d&end=%d&step=%d&query=%s",
+	answer, err := fetchPath(s.victoria, fmt.Sprintf("/api/v1/query_range?start=%d&end=%d&step=%d&query=%s",
 		from.Add(q.bucket).Unix(), from.Add(q.span).Unix(), q.bucket/time.Second, url.QueryEscape(text)))
 	if err == nil && !strings.Contains(answer, `"values":[[`) {
 		return fmt.Errorf("VictoriaMetrics returned no values for %s: %.200s", text, answer)

@@ -90,7 +90,7 @@ func startSeriesPeer(o *owner, debian, addr, healthPath, program string, args ..
 	})
 	server := newSeriesServer(addr)
 	for until := time.Now().Add(time.Minute); ; time.Sleep(50 * time.Millisecond) {
-		if _, err := fetch(server, healthPath); err == nil {
+		if _, err := fetchPath(server, healthPath); err == nil {
 			return server, nil
 		} else if time.Now().After(until) {
 			return nil, fmt.Errorf("%s did not become ready: %w", program, err)
@@ -98,7 +98,7 @@ func startSeriesPeer(o *owner, debian, addr, healthPath, program string, args ..
 	}
 }
 
-func fetch(server *hostmetrics.Server, path string) (string, error) {
+func fetchPath(server *hostmetrics.Server, path string) (string, error) {
 	resp, err := server.Client.Get(server.URL + path)
 	if err != nil {
 		return "", err
@@ -113,13 +113,13 @@ func fetch(server *hostmetrics.Server, path string) (string, error) {
 
 // victoriaBytesPerValue returns the size of VictoriaMetrics's data and index, after it has merged its parts.
 func (s *seriesTrio) victoriaBytesPerValue() (float64, error) {
-	if _, err := fetch(s.victoria, "/internal/force_merge"); err != nil {
+	if _, err := fetchPath(s.victoria, "/internal/force_merge"); err != nil {
 		return 0, err
 	}
 	// The merge runs in the background, and the metrics are cached for a second.
 	for {
 		time.Sleep(1500 * time.Millisecond)
-		metrics, err := fetch(s.victoria, "/metrics")
+		metrics, err := fetchPath(s.victoria, "/metrics")
 		if err != nil || sumSamples(metrics, "vm_active_force_merges") == 0 {
 			return sumSamples(metrics, "vm_data_size_bytes") / loadedValues(), err
 		}

@@ -140,7 +140,7 @@ func startPostgres(dir string) (*server, error) {
 	if err := os.MkdirAll(dir, 0o700); err != nil {
 		return nil, err
 	}
-	as, err := unprivileged(dir)
+	as, err := unprivilegedAttrs(dir)
 	if err != nil {
 		return nil, err
 	}
@@ -168,7 +168,7 @@ func startPostgres(dir string) (*server, error) {
 		},
 	}
 	for until := time.Now().Add(30 * time.Second); ; {
-		if err = s.psql("SELECT 1"); err == nil {
+		if err = s.runPsql("SELECT 1"); err == nil {
 			return s, nil
 		}
 		if time.Now().After(until) {
@@ -179,9 +179,9 @@ func startPostgres(dir string) (*server, error) {
 	}
 }
 
-// unprivileged returns the attributes with which root starts PostgreSQL, which refuses to run as
+// unprivilegedAttrs returns the attributes with which root starts PostgreSQL, which refuses to run as
 // root. It runs as the user postgres, which becomes the owner of dir.
-func unprivileged(dir string) (*syscall.SysProcAttr, error) {
+func unprivilegedAttrs(dir string) (*syscall.SysProcAttr, error) {
 	if os.Getuid() != 0 {
 		return nil, nil
 	}
@@ -209,8 +209,8 @@ func unprivileged(dir string) (*syscall.SysProcAttr, error) {
 	return &syscall.SysProcAttr{Credential: &syscall.Credential{Uid: uint32(uid), Gid: uint32(gid)}}, nil
 }
 
-// psql runs statements on the server with psql.
-func (s *server) psql(sql ...string) error {
+// runPsql runs statements on the server with psql.
+func (s *server) runPsql(sql ...string) error {
 	psql, err := pgProgram("psql")
 	if err != nil {
 		return err
@@ -242,9 +242,9 @@ func (s *server) runPgbench(args ...string) ([]byte, error) {
 	return out, nil
 }
 
-// pgbench runs a script for the given number of seconds, and returns the transactions per second
+// measurePgbench runs a script for the given number of seconds, and returns the transactions per second
 // and the mean latency in ms. Without a script it runs the built-in TPC-B.
-func (s *server) pgbench(script string, clients int, mode string, seconds int) (tps, ms float64, err error) {
+func (s *server) measurePgbench(script string, clients int, mode string, seconds int) (tps, ms float64, err error) {
 	args := []string{"-n", "-M", mode, "-c", strconv.Itoa(clients), "-j", "1", "-T", strconv.Itoa(seconds)}
 	if script != "" {
 		args = append(args, "-f", script)

@@ -40,7 +40,7 @@ func init() {
 	}
 	register(
 		Benchmark{Name: "sql/hot-row-50-clients", Unit: "op/s", Reference: pgName, AtLeast: 1, Start: sqlRun("hot", 50, "simple")},
-		Benchmark{Name: "sql/two-shard-commit", Unit: "ms", Reference: "one-shard commit", AtMost: 2.3, Start: commits},
+		Benchmark{Name: "sql/two-shard-commit", Unit: "ms", Reference: "one-shard commit", AtMost: 2.3, Start: crossShardCommitRun},
 		Benchmark{Name: "process/idle-cpu", Unit: "core", Reference: "0.01 core", AtMost: 1, Start: idleRun(idleCPU)},
 		Benchmark{Name: "process/idle-memory", Unit: "MB", Reference: "150 MB", AtMost: 1, Start: idleRun(residentMB)},
 		Benchmark{Name: "process/ready", Unit: "ms", Reference: "500 ms", AtMost: 1, Start: readyRun},
@@ -54,8 +54,8 @@ var schema = []string{
 	`INSERT INTO rows SELECT g, 0, repeat('x', 80) FROM generate_series(1, 20000) g`,
 }
 
-// script writes the named script to a file in dir and returns its path.
-func script(dir, name string) (string, error) {
+// writeScript writes the named script to a file in dir and returns its path.
+func writeScript(dir, name string) (string, error) {
 	path := filepath.Join(dir, name+".sql")
 	return path, os.WriteFile(path, []byte(scripts[name]), 0o644)
 }
@@ -67,10 +67,10 @@ func sqlRun(name string, clients int, mode string) func(string) (Run, error) {
 		if err != nil {
 			return Run{}, err
 		}
-		file, err := script(dir, name)
+		file, err := writeScript(dir, name)
 		for _, s := range []*server{p.ours, p.reference} {
 			if err == nil {
-				err = s.psql(schema...)
+				err = s.runPsql(schema...)
 			}
 		}
 		if err != nil {
@@ -78,18 +78,18 @@ func sqlRun(name string, clients int, mode string) func(string) (Run, error) {
 			return Run{}, err
 		}
 		round := func() (ours, reference float64, err error) {
-			if ours, _, err = p.ours.pgbench(file, clients, mode, 2); err != nil {
+			if ours, _, err = p.ours.measurePgbench(file, clients, mode, 2); err != nil {
 				return 0, 0, err
 			}
-			reference, _, err = p.reference.pgbench(file, clients, mode, 2)
+			reference, _, err = p.reference.measurePgbench(file, clients, mode, 2)
 			return ours, reference, err
 		}
 		return Run{Round: round, Stop: p.stop}, nil
 	}
 }
 
-// commits compares transactions that commit on two shards with transactions that commit on one.
-func commits(dir string) (Run, error) {
+// crossShardCommitRun compares transactions that commit on two shards with transactions that commit on one.
+func crossShardCommitRun(dir string) (Run, error) {
 	if _, err := pgProgram("pgbench"); err != nil {
 		return Run{}, err
 	}
@@ -97,25 +97,25 @@ func commits(dir string) (Run, error) {
 	if err != nil {
 		return Run{}, err
 	}
-	one, err := script(dir, "tx-one-shard")
+	one, err := writeScript(dir, "tx-one-shard")
 	if err == nil {
-		err = s.psql(
+		err = s.runPsql(
 			`CREATE COLLECTION parts TYPE DOCUMENT STRICT (p int, id int, v bigint, PRIMARY KEY (p, id)) PARTITION BY (p)`,
 			`INSERT INTO parts SELECT p, g, 0 FROM generate_series(1, 2) p, generate_series(1, 1000) g`)
 	}
 	var two string
 	if err == nil {
-		two, err = script(dir, "tx-two-shard")
+		two, err = writeScript(dir, "tx-two-shard")
 	}
 	if err != nil {
 		s.stop()
 		return Run{}, err
 	}
 	round := func() (ours, reference float64, err error) {
-		if _, ours, err = s.pgbench(two, 1, "prepared", 2); err != nil {
+		if _, ours, err = s.measurePgbench(two, 1, "prepared", 2); err != nil {
 			return 0, 0, err
 		}
-		_, reference, err = s.pgbench(one, 1, "prepared", 2)
+		_, reference, err = s.measurePgbench(one, 1, "prepared", 2)
 		return ours, reference, err
 	}
 	return Run{Round: round, Stop: s.stop}, nil

@@ -27,9 +27,9 @@ type store struct {
 	pids    []int    // the IDs of its processes
 }
 
-// connected returns n clients, connecting more if necessary. Any additional existing clients stay
+// ensureClients returns n clients, connecting more if necessary. Any additional existing clients stay
 // connected and idle.
-func (s *store) connected(n int) ([]client, error) {
+func (s *store) ensureClients(n int) ([]client, error) {
 	var wg sync.WaitGroup
 	var mu sync.Mutex // guards s.clients and failed
 	var failed error
@@ -62,9 +62,9 @@ func (s *store) connected(n int) ([]client, error) {
 // keyOf returns the name of the i-th key.
 func keyOf(i int) string { return fmt.Sprintf("key-%08d", i) }
 
-// fill writes every key to the store.
-func (s *store) fill() error {
-	clients, err := s.connected(16)
+// fillKeys writes every key to the store.
+func (s *store) fillKeys() error {
+	clients, err := s.ensureClients(16)
 	if err != nil {
 		return err
 	}
@@ -103,15 +103,15 @@ type loadResult struct {
 	server float64 // processor time of the store's processes per operation, in µs
 }
 
-// load has n clients put or get random keys for the given duration.
-func (s *store) load(op operation, n int, lasts time.Duration) (loadResult, error) {
-	clients, err := s.connected(n)
+// runLoad has n clients put or get random keys for the given duration.
+func (s *store) runLoad(op operation, n int, lasts time.Duration) (loadResult, error) {
+	clients, err := s.ensureClients(n)
 	if err != nil {
 		return loadResult{}, err
 	}
 	var done atomic.Int64
 	errs := make([]error, n)
-	client, server, err := s.used()
+	client, server, err := s.cpuTimes()
 	if err != nil {
 		return loadResult{}, err
 	}
@@ -133,7 +133,7 @@ func (s *store) load(op operation, n int, lasts time.Duration) (loadResult, erro
 	}
 	wg.Wait()
 	took := time.Since(began)
-	clientAfter, serverAfter, err := s.used()
+	clientAfter, serverAfter, err := s.cpuTimes()
 	for _, e := range errs {
 		if err == nil {
 			err = e
@@ -144,8 +144,8 @@ func (s *store) load(op operation, n int, lasts time.Duration) (loadResult, erro
 	return loadResult{rate: ops / took.Seconds(), client: us(clientAfter - client), server: us(serverAfter - server)}, err
 }
 
-// used returns the CPU time that this process and the store's processes have used so far.
-func (s *store) used() (client, server time.Duration, err error) {
+// cpuTimes returns the CPU time that this process and the store's processes have used so far.
+func (s *store) cpuTimes() (client, server time.Duration, err error) {
 	if client, err = cpuTime(); err != nil {
 		return 0, 0, err
 	}

@@ -51,7 +51,7 @@ func init() {
 		herds.fated.both, err = startHerds(o)
 		return err
 	}
-	idle, fates, starved := shared(idleRound), shared(killRound), shared(starveRound)
+	idle, fates, starved := shareRounds(idleRound), shareRounds(killRound), shareRounds(starveRound)
 	add := func(name, unit string, of func(herdResult) float64, with *fixture, round func(int) ([2]herdResult, error)) {
 		register(Benchmark{Name: "swim/" + name, Unit: unit, Reference: listName, AtMost: 1, With: with, Start: func(string) (Run, error) {
 			n := -1
@@ -77,8 +77,8 @@ func init() {
 // member was wrongly declared dead.
 type herdResult struct{ messages, payload, wire, first, all, well, slow float64 }
 
-// shared lets several benchmarks report different results from the same rounds.
-func shared(round func() ([2]herdResult, error)) func(n int) ([2]herdResult, error) {
+// shareRounds lets several benchmarks report different results from the same rounds.
+func shareRounds(round func() ([2]herdResult, error)) func(n int) ([2]herdResult, error) {
 	var done [][2]herdResult
 	return func(n int) ([2]herdResult, error) {
 		for len(done) <= n {
@@ -110,9 +110,9 @@ func atOnce(both [2]*herd, f func(*herd) (herdResult, error)) (figures [2]herdRe
 
 func idleRound() ([2]herdResult, error) {
 	return atOnce(herds.idle.both, func(h *herd) (herdResult, error) {
-		before, began := h.traffic(), time.Now()
+		before, began := h.totalTraffic(), time.Now()
 		time.Sleep(idleTime)
-		after, each := h.traffic(), herdSize*time.Since(began).Seconds()
+		after, each := h.totalTraffic(), herdSize*time.Since(began).Seconds()
 		return herdResult{
 			messages: float64(after.messages-before.messages) / each,
 			payload:  float64(after.payload-before.payload) / each, wire: float64(after.wire-before.wire) / each,
@@ -129,14 +129,14 @@ func killRound() ([2]herdResult, error) {
 		victim.kill()
 		dead := func(by int) func() bool {
 			return func() bool {
-				return h.count(func(_, who, is string) bool { return who == victim.name && is != alive }) >= by
+				return h.countViews(func(_, who, is string) bool { return who == victim.name && is != alive }) >= by
 			}
 		}
-		if err = h.await("one member knows of a death", dead(1)); err != nil {
+		if err = h.waitUntil("one member knows of a death", dead(1)); err != nil {
 			return f, err
 		}
 		f.first = time.Since(killed).Seconds()
-		if err = h.await("all members know of a death", dead(herdSize-1)); err != nil {
+		if err = h.waitUntil("all members know of a death", dead(herdSize-1)); err != nil {
 			return f, err
 		}
 		f.all = time.Since(killed).Seconds()
@@ -223,7 +223,7 @@ func startHerds(o *owner, env ...string) (both [2]*herd, err error) {
 		for n := range herdSize {
 			m := &herdMember{h: h, name: fmt.Sprintf("m%02d", n), sent: make(chan traffic, 1)}
 			m.dir = filepath.Join(o.dir, kind, m.name)
-			if err := certify(ca, m.dir, m.name); err != nil {
+			if err := issueCertificate(ca, m.dir, m.name); err != nil {
 				return both, err
 			}
 			if err := m.start(); err != nil {
@@ -262,17 +262,17 @@ func (m *herdMember) start() error {
 		return fmt.Errorf("%s %s did not start", m.h.kind, m.name)
 	}
 	m.at = strings.TrimPrefix(lines.Text(), "at ")
-	go m.listen(lines)
+	go m.readOutput(lines)
 	return nil
 }
 
-// listen processes the member's output until it exits.
-func (m *herdMember) listen(lines *bufio.Scanner) {
+// readOutput processes the member's output until it exits.
+func (m *herdMember) readOutput(lines *bufio.Scanner) {
 	for lines.Scan() {
 		var who, state string
 		var t traffic
 		if n, _ := fmt.Sscanf(lines.Text(), "is %s %s", &who, &state); n == 2 {
-			m.h.note(m.name, who, state)
+			m.h.recordState(m.name, who, state)
 		} else if n, _ := fmt.Sscanf(lines.Text(), "sent %d %d %d", &t.messages, &t.payload, &t.wire); n == 3 {
 			m.sent <- t
 		}
@@ -287,7 +287,7 @@ func (m *herdMember) kill() {
 	delete(m.h.is, m.name)
 }
 
-func (h *herd) note(by, who, state string) {
+func (h *herd) recordState(by, who, state string) {
 	h.mu.Lock()
 	defer h.mu.Unlock()
 	if h.is[by] == nil {
@@ -308,8 +308,8 @@ func (h *herd) resetDeaths() {
 	clear(h.deaths)
 }
 
-// count returns the number of (observer, member, state) triples that satisfy fits.
-func (h *herd) count(fits func(by, who, state string) bool) (n int) {
+// countViews returns the number of (observer, member, state) triples that satisfy fits.
+func (h *herd) countViews(fits func(by, who, state string) bool) (n int) {
 	h.mu.Lock()
 	defer h.mu.Unlock()
 	for by, of := range h.is {
@@ -332,13 +332,13 @@ func (h *herd) joinAll() error {
 		fmt.Fprintln(m.in, strings.Join(where, " "))
 	}
 	n := len(h.members)
-	return h.await("all members know each other", func() bool {
-		return h.count(func(_, _, state string) bool { return state == alive }) == n*(n-1)
+	return h.waitUntil("all members know each other", func() bool {
+		return h.countViews(func(_, _, state string) bool { return state == alive }) == n*(n-1)
 	})
 }
 
-// await waits until fits returns true, and checks it whenever a member's view changes.
-func (h *herd) await(what string, fits func() bool) error {
+// waitUntil waits until fits returns true, and checks it whenever a member's view changes.
+func (h *herd) waitUntil(what string, fits func() bool) error {
 	timer := time.NewTimer(herdTimeout)
 	defer timer.Stop()
 	for {
@@ -356,8 +356,8 @@ func (h *herd) await(what string, fits func() bool) error {
 	}
 }
 
-// traffic returns the total traffic that all members have sent so far.
-func (h *herd) traffic() (all traffic) {
+// totalTraffic returns the total traffic that all members have sent so far.
+func (h *herd) totalTraffic() (all traffic) {
 	for _, m := range h.members {
 		fmt.Fprintln(m.in)
 	}

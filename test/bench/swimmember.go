@@ -37,7 +37,7 @@ type member interface {
 	addr() string
 	// join gives the member the addresses of the others, by name.
 	join(others map[string]string) error
-	traffic() traffic
+	totalTraffic() traffic
 }
 
 // traffic counts what a member has sent: the number of datagrams and streams, their payload bytes,
@@ -68,7 +68,7 @@ func serveMember(kind, dir, addr string) error {
 	for in := bufio.NewScanner(os.Stdin); in.Scan(); {
 		words := strings.Fields(in.Text())
 		if len(words) == 0 {
-			t := m.traffic()
+			t := m.totalTraffic()
 			fmt.Println("sent", t.messages, t.payload, t.wire)
 			continue
 		}
@@ -96,7 +96,7 @@ type swimMember struct {
 }
 
 func startSwim(name, dir, addr string, tell func(who, state string)) (member, error) {
-	keys, err := keyring(dir)
+	keys, err := loadKeyring(dir)
 	if err != nil {
 		return nil, err
 	}
@@ -159,7 +159,7 @@ func (m *swimMember) join(others map[string]string) error {
 	return m.detector.Roster(context.Background(), names)
 }
 
-func (m *swimMember) traffic() traffic {
+func (m *swimMember) totalTraffic() traffic {
 	v := valuesOf(m.metrics)
 	return traffic{
 		messages: v["nodedb_swim_messages_total datagram"] + v["nodedb_swim_messages_total stream"],
@@ -219,7 +219,7 @@ func (m *listMember) join(others map[string]string) error {
 	return err
 }
 
-func (m *listMember) traffic() traffic { return m.network.sent() }
+func (m *listMember) totalTraffic() traffic { return m.network.sentTraffic() }
 
 // listEvents forwards the changes in a member's view of the others.
 type listEvents struct {
@@ -246,7 +246,7 @@ type countingNetwork struct {
 // tag.
 const sealBytes = 1 + 12 + 16
 
-func (c *countingNetwork) sent() traffic {
+func (c *countingNetwork) sentTraffic() traffic {
 	n, b, s := c.datagrams.Load(), c.datagramBytes.Load(), c.streamBytes.Load()
 	return traffic{messages: n + 2*c.streams.Load(), payload: b - n*sealBytes + s, wire: b + n*udpHeaders + s}
 }

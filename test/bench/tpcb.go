@@ -31,7 +31,7 @@ func tpcbRun(scale, clients int) func(string) (Run, error) {
 			// Create the primary keys before loading the rows, so that the rows need not be copied.
 			_, err := s.runPgbench("-i", "-q", "-I", "dtpgv", "-s", strconv.Itoa(scale))
 			if err == nil { // warm up until the background work after the load is done
-				_, _, err = s.pgbench("", clients, "simple", 1+scale/2)
+				_, _, err = s.measurePgbench("", clients, "simple", 1+scale/2)
 			}
 			if err != nil {
 				p.stop()
@@ -39,10 +39,10 @@ func tpcbRun(scale, clients int) func(string) (Run, error) {
 			}
 		}
 		round := func() (ours, reference float64, err error) {
-			if ours, _, err = p.ours.pgbench("", clients, "simple", 2); err != nil {
+			if ours, _, err = p.ours.measurePgbench("", clients, "simple", 2); err != nil {
 				return 0, 0, err
 			}
-			reference, _, err = p.reference.pgbench("", clients, "simple", 2)
+			reference, _, err = p.reference.measurePgbench("", clients, "simple", 2)
 			return ours, reference, err
 		}
 		return Run{Round: round, Stop: p.stop}, nil

@@ -60,12 +60,12 @@ func transportRun(kind string, callers, answer int, of func(transportResult) flo
 			}
 			stop = func() { ours.stop(); other.stop() }
 			reference = func() (float64, error) {
-				f, err := other.round(callers, answer)
+				f, err := other.runRound(callers, answer)
 				return of(f), err
 			}
 		}
 		return Run{Round: func() (float64, float64, error) {
-			f, err := ours.round(callers, answer)
+			f, err := ours.runRound(callers, answer)
 			if err != nil {
 				return 0, 0, err
 			}
@@ -75,8 +75,8 @@ func transportRun(kind string, callers, answer int, of func(transportResult) flo
 	}
 }
 
-// round runs the given number of concurrent callers for one round.
-func (r *remote) round(callers, answer int) (transportResult, error) {
+// runRound runs the given number of concurrent callers for one round.
+func (r *remote) runRound(callers, answer int) (transportResult, error) {
 	before, err := r.usage()
 	if err != nil {
 		return transportResult{}, err

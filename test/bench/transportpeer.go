@@ -134,7 +134,7 @@ func startRemote(dir, kind string) (*remote, error) {
 		return nil, err
 	}
 	for _, node := range []string{"server", "client"} {
-		if err := certify(ca, filepath.Join(dir, node), node); err != nil {
+		if err := issueCertificate(ca, filepath.Join(dir, node), node); err != nil {
 			return nil, err
 		}
 	}
@@ -162,12 +162,12 @@ func startRemote(dir, kind string) (*remote, error) {
 		end()
 		return nil, err
 	}
-	keys, err := keyring(filepath.Join(dir, "client"))
+	keys, err := loadKeyring(filepath.Join(dir, "client"))
 	if err != nil {
 		end()
 		return nil, err
 	}
-	r, err := connect(kind, strings.TrimSpace(addr), keys)
+	r, err := connectRemote(kind, strings.TrimSpace(addr), keys)
 	if err != nil {
 		end()
 		return nil, err
@@ -177,7 +177,7 @@ func startRemote(dir, kind string) (*remote, error) {
 	return r, nil
 }
 
-func certify(ca *pki.CA, dir, node string) error {
+func issueCertificate(ca *pki.CA, dir, node string) error {
 	own := pki.Own{Dir: dir}
 	if err := os.MkdirAll(filepath.Dir(dir), 0o700); err != nil {
 		return err
@@ -193,7 +193,7 @@ func certify(ca *pki.CA, dir, node string) error {
 	return own.Save(&pki.Credentials{Key: key, Leaf: leaf, CAs: []*x509.Certificate{ca.Certificate()}})
 }
 
-func keyring(dir string) (*pki.Keyring, error) {
+func loadKeyring(dir string) (*pki.Keyring, error) {
 	c, err := pki.Own{Dir: dir}.Load()
 	if err != nil {
 		return nil, err
@@ -209,11 +209,11 @@ func serveTransport(spec string) error {
 		dir, addr, _ := strings.Cut(dir, " ")
 		return serveMember(kind, dir, addr)
 	}
-	keys, err := keyring(dir)
+	keys, err := loadKeyring(dir)
 	if err != nil {
 		return err
 	}
-	addr, err := listen(kind, keys)
+	addr, err := startListener(kind, keys)
 	if err != nil {
 		return err
 	}
@@ -247,9 +247,9 @@ func endpointConfig(node string, keys *pki.Keyring, resolve func(string) string)
 // usageMethod is the method with which the client requests a server's resource usage.
 const usageMethod = wire.GatewayDescribe
 
-// handler returns the request handler for framed transports. If e is not nil, its packets are
+// newHandler returns the request handler for framed transports. If e is not nil, its packets are
 // included in the usage.
-func handler(e *transport.Endpoint) mux.Handler {
+func newHandler(e *transport.Endpoint) mux.Handler {
 	return func(_ context.Context, m wire.Method, body []byte, _ func([]byte) error) ([]byte, error) {
 		if m == usageMethod {
 			return ownUsage(e).append(nil), nil
@@ -258,14 +258,14 @@ func handler(e *transport.Endpoint) mux.Handler {
 	}
 }
 
-func listen(kind string, keys *pki.Keyring) (addr string, err error) {
+func startListener(kind string, keys *pki.Keyring) (addr string, err error) {
 	switch kind {
 	case "quic", "quic-no-yield":
 		e, err := openEndpoint(kind, "server", keys, "")
 		if err != nil {
 			return "", err
 		}
-		h := handler(e)
+		h := newHandler(e)
 		e.Handle(func(ctx context.Context, _ transport.Peer, m wire.Method, body []byte, part func([]byte) error) ([]byte, error) {
 			return h(ctx, m, body, part)
 		})
@@ -301,7 +301,7 @@ func listen(kind string, keys *pki.Keyring) (addr string, err error) {
 	return "", fmt.Errorf("unknown kind %q", kind)
 }
 
-func connect(kind, addr string, keys *pki.Keyring) (*remote, error) {
+func connectRemote(kind, addr string, keys *pki.Keyring) (*remote, error) {
 	switch kind {
 	case "quic", "quic-no-yield":
 		e, err := openEndpoint(kind, "client", keys, addr)
@@ -356,7 +356,7 @@ func connect(kind, addr string, keys *pki.Keyring) (*remote, error) {
 func overTCP(c net.Conn) *mux.Session {
 	idle := &idleStream{make(chan struct{})}
 	return mux.New(mux.Streams{Small: tcpStream{c}, Bulk: idle, Snapshot: idle}, mux.Config{
-		Handler: handler(nil), Gate: mux.NewGate(4096), Stats: new(mux.Stats),
+		Handler: newHandler(nil), Gate: mux.NewGate(4096), Stats: new(mux.Stats),
 		Closed: func(error) { c.Close(); close(idle.closed) },
 	})
 }
