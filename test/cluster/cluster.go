@@ -98,7 +98,7 @@ func Start(t testing.TB, cfg Config) *Cluster {
 	c.certs = filepath.Join(c.dir, "certs")
 	t.Cleanup(c.close)
 	if cfg.Data == "" {
-		c.must("certs", "init", "--out", c.certs)
+		c.mustRun("certs", "init", "--out", c.certs)
 	}
 	c.createProcesses()
 	for _, p := range c.All() {
@@ -114,7 +114,7 @@ func Start(t testing.TB, cfg Config) *Cluster {
 func (c *Cluster) createProcesses() {
 	add := func(role string, n int) {
 		for i := range n {
-			c.processes = append(c.processes, c.process(role, fmt.Sprintf("%s-%d", role, i+1)))
+			c.processes = append(c.processes, c.newProcess(role, fmt.Sprintf("%s-%d", role, i+1)))
 		}
 	}
 	if c.cfg.Nodes > 0 {
@@ -127,7 +127,7 @@ func (c *Cluster) createProcesses() {
 	add(Frontend, c.cfg.Frontends)
 }
 
-func (c *Cluster) process(role, name string) *Process {
+func (c *Cluster) newProcess(role, name string) *Process {
 	p := &Process{
 		c: c, Role: role, Name: name, Dir: filepath.Join(c.dir, name),
 		control: peer.Port(c.t), transport: peer.Port(c.t), metrics: peer.Port(c.t),
@@ -147,7 +147,7 @@ func (c *Cluster) process(role, name string) *Process {
 // Add starts one more process of a role and waits until it is ready.
 func (c *Cluster) Add(role string) *Process {
 	c.t.Helper()
-	p := c.process(role, fmt.Sprintf("%s-%d", role, len(c.Of(role))+1))
+	p := c.newProcess(role, fmt.Sprintf("%s-%d", role, len(c.Of(role))+1))
 	c.mu.Lock()
 	c.processes = append(c.processes, p)
 	c.mu.Unlock()
@@ -247,9 +247,9 @@ func (c *Cluster) isPartitioned(from, to string) bool {
 	return c.cuts[[2]string{from, to}]
 }
 
-// sender returns the name of the process that uses a UDP port, or "" if no process of the cluster
+// processNameByPort returns the name of the process that uses a UDP port, or "" if no process of the cluster
 // does.
-func (c *Cluster) sender(port int) string {
+func (c *Cluster) processNameByPort(port int) string {
 	c.mu.Lock()
 	defer c.mu.Unlock()
 	for _, p := range c.processes {
@@ -260,8 +260,8 @@ func (c *Cluster) sender(port int) string {
 	return ""
 }
 
-// args returns a process's command line.
-func (c *Cluster) args(p *Process) []string {
+// commandLine returns a process's command line.
+func (c *Cluster) commandLine(p *Process) []string {
 	if p.line != nil {
 		return p.line
 	}
@@ -307,7 +307,7 @@ func (c *Cluster) AdminArgs() []string {
 func (c *Cluster) close() {
 	ps := c.All()
 	for i := len(ps) - 1; i >= 0; i-- {
-		ps[i].end()
+		ps[i].killAtCleanup()
 	}
 	for _, p := range ps {
 		if p.proxy != nil {
@@ -315,12 +315,12 @@ func (c *Cluster) close() {
 		}
 		p.unmountDisk()
 		if d := os.Getenv("NODEDB_TEST_LOGS"); d != "" {
-			if err := os.WriteFile(filepath.Join(d, p.Name+".log"), []byte(p.tail(maxLines)), 0o644); err != nil {
+			if err := os.WriteFile(filepath.Join(d, p.Name+".log"), []byte(p.logTail(maxLines)), 0o644); err != nil {
 				c.t.Error(err)
 			}
 		}
 		if c.t.Failed() {
-			c.t.Logf("== %s\n%s", p.Name, p.tail(40))
+			c.t.Logf("== %s\n%s", p.Name, p.logTail(40))
 		}
 	}
 }

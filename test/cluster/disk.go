@@ -34,12 +34,12 @@ func (p *Process) unmountDisk() {
 	}
 }
 
-func (p *Process) filler() string { return filepath.Join(p.Dir, "filler") }
+func (p *Process) fillerPath() string { return filepath.Join(p.Dir, "filler") }
 
 // FillDisk uses up all free space on the process's disk.
 func (p *Process) FillDisk() {
 	p.c.t.Helper()
-	f, err := os.Create(p.filler())
+	f, err := os.Create(p.fillerPath())
 	if err != nil {
 		p.c.t.Fatal(err)
 	}
@@ -56,7 +56,7 @@ func (p *Process) FillDisk() {
 // FreeDisk frees the space that FillDisk used.
 func (p *Process) FreeDisk() {
 	p.c.t.Helper()
-	if err := os.Remove(p.filler()); err != nil {
+	if err := os.Remove(p.fillerPath()); err != nil {
 		p.c.t.Fatal(err)
 	}
 }

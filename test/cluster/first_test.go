@@ -30,7 +30,7 @@ func TestADirectoryBecomesACluster(t *testing.T) {
 	c := &Cluster{t: t, cfg: Config{Direct: true}.withDefaults(), dir: t.TempDir(), bin: bin}
 	c.certs = filepath.Join(c.dir, "certs")
 	t.Cleanup(c.close)
-	first := c.process(Membership, "n1")
+	first := c.newProcess(Membership, "n1")
 	first.sql = peer.Port(t)
 	c.processes = append(c.processes, first)
 	alone := []string{"start", "--data", first.Dir, "--listen", first.SQL(), "--metrics", ""}
@@ -49,7 +49,7 @@ func TestADirectoryBecomesACluster(t *testing.T) {
 	first.line = slices.Concat(commands["start"], alone[1:], []string{"--certs", c.certs, "--control", first.Control(), "--transport", first.Transport()})
 	first.Start()
 	join := func(role, name string) *Process {
-		p := c.process(role, name)
+		p := c.newProcess(role, name)
 		p.line = slices.Concat(commands[role], []string{"--node", name, "--data", p.Dir, "--metrics", "", "--control", p.Control(), "--transport", p.Transport()})
 		if role == Frontend {
 			p.line = append(p.line, "--pg-addr", p.SQL())
@@ -90,7 +90,7 @@ func TestADirectoryBecomesACluster(t *testing.T) {
 	first.line = alone
 	first.launch()
 	<-first.Done()
-	if out := first.tail(5); !strings.Contains(out, "start it with --cluster") {
+	if out := first.logTail(5); !strings.Contains(out, "start it with --cluster") {
 		t.Errorf("a node of a cluster starts alone, or says: %s", out)
 	}
 	want(t, frontend, 1002)
@@ -141,7 +141,7 @@ func TestThreeNodesAreACluster(t *testing.T) {
 	t.Cleanup(c.close)
 	var nodes []*Process
 	start := func(name, line string) *Process {
-		p := c.process(Membership, name)
+		p := c.newProcess(Membership, name)
 		p.sql = peer.Port(t)
 		if len(nodes) > 0 {
 			line = strings.ReplaceAll(line, "db1.example.com:7400", nodes[0].Control())
@@ -182,7 +182,7 @@ func TestThreeNodesAreACluster(t *testing.T) {
 	want(t, second, 1001)
 
 	// A data directory that belongs to another cluster cannot join.
-	other := c.process(Membership, "other")
+	other := c.newProcess(Membership, "other")
 	other.sql = peer.Port(t)
 	other.line = []string{"start", "--data", other.Dir, "--metrics", "", "--listen", other.SQL()}
 	other.Start()
@@ -190,7 +190,7 @@ func TestThreeNodesAreACluster(t *testing.T) {
 	other.line = append(other.line, "--join", first.Control(), "--certs", c.certs, "--control", other.Control(), "--transport", other.Transport())
 	other.launch()
 	<-other.Done()
-	if out := other.tail(5); !strings.Contains(out, "already has its own cluster") {
+	if out := other.logTail(5); !strings.Contains(out, "already has its own cluster") {
 		t.Errorf("a directory with a cluster joins another, or says: %s", out)
 	}
 }

@@ -19,7 +19,7 @@ func TestHTTPAtTwoFrontends(t *testing.T) {
 	c := Start(t, Config{Frontends: 2})
 	var at []string
 	for _, p := range c.Of(Frontend) {
-		at = append(at, "http://"+regexp.MustCompile(`listener\W+http\W+addr\W+([\d.:]+)`).FindStringSubmatch(p.tail(maxLines))[1]+"/v1/")
+		at = append(at, "http://"+regexp.MustCompile(`listener\W+http\W+addr\W+([\d.:]+)`).FindStringSubmatch(p.logTail(maxLines))[1]+"/v1/")
 	}
 	header := http.Header{"Content-Type": {"application/json"}}
 	do := func(method, url, body, want string) []byte {

@@ -55,7 +55,7 @@ func TestGoneGatewaysLeaveTheList(t *testing.T) {
 		}
 	}
 	g := c.Named("gateway-2")
-	g.current().cmd.Process.Signal(syscall.SIGTERM)
+	g.currentRun().cmd.Process.Signal(syscall.SIGTERM)
 	c.awaitNode(g.Name, "draining")
 	query()
 	<-g.Done()

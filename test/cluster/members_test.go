@@ -63,7 +63,7 @@ func TestEveryProcessIsAMember(t *testing.T) {
 	}
 
 	g := last[Gateway]
-	g.current().cmd.Process.Signal(syscall.SIGTERM)
+	g.currentRun().cmd.Process.Signal(syscall.SIGTERM)
 	c.awaitSeen(at, g, func(s rpcclient.Seen) bool { return s.Liveness == rpcclient.Alive && s.Draining })
 	<-g.Done()
 	c.awaitSeen(at, g, is(rpcclient.Left, 2))

@@ -24,8 +24,8 @@ const (
 	nodes      = "nodes" // every process runs all services
 )
 
-// mode returns the value of NODEDB_TEST_CLUSTER.
-func mode(t testing.TB) string {
+// clusterMode returns the value of NODEDB_TEST_CLUSTER.
+func clusterMode(t testing.TB) string {
 	t.Helper()
 	m := os.Getenv("NODEDB_TEST_CLUSTER")
 	if m != "" && m != processes && m != containers && m != nodes {
@@ -39,9 +39,9 @@ func mode(t testing.TB) string {
 // data.
 func Open(t testing.TB, cfg embedded.Config) *Database {
 	t.Helper()
-	if mode(t) != "" {
+	if clusterMode(t) != "" {
 		of := Config{Members: 3, Gateways: 2, Shards: max(cfg.Shards, 4)}
-		if mode(t) == nodes {
+		if clusterMode(t) == nodes {
 			of = Config{Nodes: 3, Shards: of.Shards}
 		}
 		c := Start(t, of)

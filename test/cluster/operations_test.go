@@ -95,7 +95,7 @@ func TestDocumentedCommandsOperateACluster(t *testing.T) {
 	c.Named("gateway-2").Kill()
 	programs["nodedb"] = c.bin
 	for range 2 { // these processes wait to be added as members
-		p := c.process(Membership, "membership-"+string(rune('1'+len(c.Of(Membership)))))
+		p := c.newProcess(Membership, "membership-"+string(rune('1'+len(c.Of(Membership)))))
 		c.mu.Lock()
 		c.processes = append(c.processes, p)
 		c.mu.Unlock()

@@ -29,8 +29,8 @@ type Process struct {
 
 const maxLines = 2000
 
-// must runs a nodedb command and fails the test if the command fails.
-func (c *Cluster) must(args ...string) string {
+// mustRun runs a nodedb command and fails the test if the command fails.
+func (c *Cluster) mustRun(args ...string) string {
 	c.t.Helper()
 	out, err := exec.Command(c.bin, args...).CombinedOutput()
 	if err != nil {
@@ -58,7 +58,7 @@ func (p *Process) Transport() string {
 }
 
 // PID returns the ID of the currently running process. It is not meaningful for a container.
-func (p *Process) PID() int { return p.current().cmd.Process.Pid }
+func (p *Process) PID() int { return p.currentRun().cmd.Process.Pid }
 
 // SQL is the address for PostgreSQL clients.
 func (p *Process) SQL() string { return fmt.Sprintf("127.0.0.1:%d", p.sql) }
@@ -77,10 +77,10 @@ func (p *Process) launch() {
 	}
 	var r *Run
 	var err error
-	if mode(p.c.t) == containers {
-		r, err = launchContainer(fmt.Sprintf("nodedb-test-%d-%s", p.control, p.Name), p.c.dir, env, p.recordLine, p.c.args(p)...)
+	if clusterMode(p.c.t) == containers {
+		r, err = launchContainer(fmt.Sprintf("nodedb-test-%d-%s", p.control, p.Name), p.c.dir, env, p.recordLine, p.c.commandLine(p)...)
 	} else {
-		r, err = Launch(p.c.bin, env, p.recordLine, p.c.args(p)...)
+		r, err = Launch(p.c.bin, env, p.recordLine, p.c.commandLine(p)...)
 	}
 	if err != nil {
 		p.c.t.Fatal(err)
@@ -99,13 +99,13 @@ func (p *Process) recordLine(line string) {
 	}
 }
 
-func (p *Process) tail(n int) string {
+func (p *Process) logTail(n int) string {
 	p.mu.Lock()
 	defer p.mu.Unlock()
 	return strings.Join(p.lines[max(0, len(p.lines)-n):], "\n")
 }
 
-func (p *Process) current() *Run {
+func (p *Process) currentRun() *Run {
 	p.mu.Lock()
 	defer p.mu.Unlock()
 	return p.run
@@ -114,19 +114,19 @@ func (p *Process) current() *Run {
 // AwaitReady waits until the process reports that it is ready.
 func (p *Process) AwaitReady() {
 	p.c.t.Helper()
-	if err := p.current().AwaitReady(); err != nil {
-		p.c.t.Fatalf("%s: %v\n%s", p.Name, err, p.tail(20))
+	if err := p.currentRun().AwaitReady(); err != nil {
+		p.c.t.Fatalf("%s: %v\n%s", p.Name, err, p.logTail(20))
 	}
 }
 
 // Kill simulates a crash with SIGKILL.
-func (p *Process) Kill() { p.current().Kill() }
+func (p *Process) Kill() { p.currentRun().Kill() }
 
 // Stop shuts the process down gracefully and waits until it has exited.
 func (p *Process) Stop() {
 	p.c.t.Helper()
-	if err := p.current().Stop(); err != nil {
-		p.c.t.Fatalf("%s: %v\n%s", p.Name, err, p.tail(20))
+	if err := p.currentRun().Stop(); err != nil {
+		p.c.t.Fatalf("%s: %v\n%s", p.Name, err, p.logTail(20))
 	}
 }
 
@@ -138,7 +138,7 @@ func (p *Process) Resume() { p.signal(syscall.SIGCONT) }
 
 func (p *Process) signal(s syscall.Signal) {
 	p.c.t.Helper()
-	if err := p.current().signal(s); err != nil {
+	if err := p.currentRun().signal(s); err != nil {
 		p.c.t.Errorf("%s: signal %v: %v", p.Name, s, err)
 	}
 }
@@ -159,11 +159,11 @@ func (p *Process) Wipe() {
 }
 
 // Done is closed when the process has ended.
-func (p *Process) Done() <-chan struct{} { return p.current().done }
+func (p *Process) Done() <-chan struct{} { return p.currentRun().done }
 
-// end kills the process at the end of a test.
-func (p *Process) end() {
-	if r := p.current(); r != nil {
+// killAtCleanup kills the process at the end of a test.
+func (p *Process) killAtCleanup() {
+	if r := p.currentRun(); r != nil {
 		r.Kill()
 	}
 }

@@ -42,18 +42,18 @@ func (x *proxy) forward() {
 		if err != nil {
 			return
 		}
-		sender := x.c.sender(from.Port)
+		sender := x.c.processNameByPort(from.Port)
 		if x.c.isPartitioned(sender, x.p.Name) {
 			continue
 		}
-		if conn := x.socket(from, sender); conn != nil {
+		if conn := x.socketFor(from, sender); conn != nil {
 			conn.Write(buf[:n])
 		}
 	}
 }
 
-// socket returns the forwarding socket for a sender, or nil if it cannot be opened.
-func (x *proxy) socket(from *net.UDPAddr, sender string) *net.UDPConn {
+// socketFor returns the forwarding socket for a sender, or nil if it cannot be opened.
+func (x *proxy) socketFor(from *net.UDPAddr, sender string) *net.UDPConn {
 	x.mu.Lock()
 	defer x.mu.Unlock()
 	if conn := x.behind[from.String()]; conn != nil || x.closed {

@@ -150,7 +150,7 @@ func TestLostShardQuorum(t *testing.T) {
 func TestNodesFindEachOtherAtNewAddresses(t *testing.T) {
 	t.Parallel()
 	host := func(i int) string { return fmt.Sprintf("127.0.0.%d", 11+i) }
-	if l, err := net.Listen("tcp", host(0)+":0"); err != nil || l.Close() != nil || mode(t) == containers {
+	if l, err := net.Listen("tcp", host(0)+":0"); err != nil || l.Close() != nil || clusterMode(t) == containers {
 		t.Skip("the test needs several loopback addresses")
 	}
 	ctx, c, pool := startWithTable(t, Config{Nodes: 3, Direct: true})

@@ -114,7 +114,7 @@ func (w *watched) awaitOutput(t *testing.T, sql, want string) {
 func TestRevokingReachesWhoIsCutOff(t *testing.T) {
 	length.Long(t)
 	t.Parallel()
-	if testing.Short() || mode(t) == containers {
+	if testing.Short() || clusterMode(t) == containers {
 		t.Skip("starts a cluster of processes")
 	}
 	// The catalog is distributed over TCP. To make that path breakable, the member advertises a

@@ -28,7 +28,7 @@ type Run struct {
 func Launch(bin string, env []string, note func(line string), args ...string) (*Run, error) {
 	cmd := exec.Command(bin, args...)
 	cmd.Env = append(os.Environ(), env...)
-	return launch(&Run{cmd: cmd}, note)
+	return launchRun(&Run{cmd: cmd}, note)
 }
 
 // launchContainer is like Launch, but runs the program in a named container from the image that
@@ -44,10 +44,10 @@ func launchContainer(name, dir string, env []string, note func(line string), arg
 		docker = append(docker, "--env", v)
 	}
 	cmd := exec.Command("docker", append(append(docker, "nodedb"), args...)...)
-	return launch(&Run{cmd: cmd, container: name}, note)
+	return launchRun(&Run{cmd: cmd, container: name}, note)
 }
 
-func launch(r *Run, note func(line string)) (*Run, error) {
+func launchRun(r *Run, note func(line string)) (*Run, error) {
 	r.ready, r.done = make(chan struct{}), make(chan struct{})
 	out, w := io.Pipe()
 	r.cmd.Stdout, r.cmd.Stderr = w, w

@@ -102,7 +102,7 @@ func TestWhoIsLetIn(t *testing.T) {
 		t.Fatal(err)
 	}
 	elsewhere := filepath.Join(t.TempDir(), "certs")
-	c.must("certs", "init", "--out", elsewhere)
+	c.mustRun("certs", "init", "--out", elsewhere)
 	for _, p := range c.All() {
 		if err := health(t, p.Control(), genericClientTLS(t, c.certs, pair)); err != nil {
 			t.Errorf("%s: the admin: %v", p.Name, err)
@@ -182,7 +182,7 @@ func secretsAreWithheld(t *testing.T, c *Cluster) {
 		}
 	}
 	dir := filepath.Join(t.TempDir(), "backups")
-	c.must("backup", dir, "--url", c.DSN())
+	c.mustRun("backup", dir, "--url", c.DSN())
 	manifests, _ := filepath.Glob(filepath.Join(dir, "backups", "*"))
 	if !slices.ContainsFunc(manifests, func(path string) bool {
 		b, _ := os.ReadFile(path)
@@ -203,9 +203,9 @@ func TestWipedDirectoryIsRefusedUnderItsOldName(t *testing.T) {
 	select {
 	case <-p.Done():
 	case <-time.After(waitTimeout):
-		t.Fatalf("it is not refused:\n%s", p.tail(20))
+		t.Fatalf("it is not refused:\n%s", p.logTail(20))
 	}
-	if all := p.tail(5); !strings.Contains(all, "already exists with a different key; if its data directory was lost, start it with a different --node") {
+	if all := p.logTail(5); !strings.Contains(all, "already exists with a different key; if its data directory was lost, start it with a different --node") {
 		t.Errorf("it is refused with\n%s", all)
 	}
 	p.Name = "gateway-again"
@@ -222,18 +222,18 @@ func TestWipedMemberHasNoVote(t *testing.T) {
 	p.Kill()
 	p.Wipe()
 	p.launch()
-	for deadline := time.Now().Add(waitTimeout); !strings.Contains(p.tail(maxLines), "its data directory was lost"); {
+	for deadline := time.Now().Add(waitTimeout); !strings.Contains(p.logTail(maxLines), "its data directory was lost"); {
 		if time.Now().After(deadline) {
-			t.Fatalf("it is not refused:\n%s", p.tail(20))
+			t.Fatalf("it is not refused:\n%s", p.logTail(20))
 		}
 		select {
 		case <-p.Done():
-			t.Fatalf("it ended:\n%s", p.tail(20))
+			t.Fatalf("it ended:\n%s", p.logTail(20))
 		case <-time.After(50 * time.Millisecond):
 		}
 	}
 	select {
-	case <-p.current().ready:
+	case <-p.currentRun().ready:
 		t.Error("it is ready")
 	default:
 	}
