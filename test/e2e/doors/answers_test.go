@@ -34,7 +34,7 @@ func dialect(t *testing.T) (blocks [][]string) {
 func (c *conn) outcome(t *testing.T, text string, params ...any) string {
 	a, err := c.query(bounded(t), text, params...)
 	if err != nil {
-		if state(err) == "" {
+		if sqlStateOf(err) == "" {
 			t.Fatalf("%s: %v", text, err)
 		}
 		return err.Error()

@@ -83,7 +83,7 @@ func values(t *testing.T, addr string) {
 	if got, _ := one(t, p, "SELECT $1::timestamptz", now).(time.Time); !got.Equal(now) || got.Format("-0700") != "+0530" {
 		t.Errorf("got %v, want %v", got, now)
 	}
-	if _, err := p.Query(bounded(t), "SELECT $1", strings.Repeat(long, 3)); state(err) != "54000" {
+	if _, err := p.Query(bounded(t), "SELECT $1", strings.Repeat(long, 3)); sqlStateOf(err) != "54000" {
 		t.Errorf("a request that is too long: %v", err)
 	}
 	if err := open(t, urlOf(addr)+"?tls=verify").Ping(bounded(t)); err == nil || client.SafeToRetry(err) {
@@ -146,7 +146,7 @@ func conflicts(t *testing.T, addr string) {
 		_, err := c.Query(ctx, "UPDATE counter SET n = n + 1; COMMIT")
 		return errors.Join(err, &client.Error{SQLState: "40001", Retry: protocol.RetryTransaction})
 	})
-	if n := one(t, p, "SELECT n FROM counter"); n != int64(12) || state(err) != "40001" {
+	if n := one(t, p, "SELECT n FROM counter"); n != int64(12) || sqlStateOf(err) != "40001" {
 		t.Errorf("a function that commits and then fails: got %v, %v", n, err)
 	}
 }
@@ -272,7 +272,7 @@ func databaseSQL(t *testing.T, addr string) {
 	}
 	tx, err := db.BeginTx(bounded(t), &sql.TxOptions{Isolation: sql.LevelRepeatableRead, ReadOnly: true})
 	check(t, err)
-	if _, err := tx.Stmt(insert).Exec(2, "x"); state(err) != "25006" || state(tx.Commit()) != "25P02" {
+	if _, err := tx.Stmt(insert).Exec(2, "x"); sqlStateOf(err) != "25006" || sqlStateOf(tx.Commit()) != "25P02" {
 		t.Errorf("got %v", err)
 	}
 	var body *string
@@ -293,7 +293,7 @@ func databaseSQL(t *testing.T, addr string) {
 			check(t, rows.Scan(&n))
 		}
 	}
-	if !slices.Equal(got, []int{1, 2, 3}) || state(rows.Err()) != "22012" {
+	if !slices.Equal(got, []int{1, 2, 3}) || sqlStateOf(rows.Err()) != "22012" {
 		t.Errorf("got %v, %v", got, rows.Err())
 	}
 }

@@ -106,7 +106,7 @@ func TestThousandConnections(t *testing.T) {
 func (s *server) overview(t *testing.T) string {
 	req, err := http.NewRequestWithContext(bounded(t), "GET", "http://"+s.addr("http")+"/v1/cluster", nil)
 	check(t, err)
-	req.Header, req.Close = headers(embedded.User, password), true
+	req.Header, req.Close = requestHeaders(embedded.User, password), true
 	resp, err := http.DefaultClient.Do(req)
 	check(t, err)
 	defer resp.Body.Close()
@@ -119,7 +119,7 @@ func TestFullDoor(t *testing.T) {
 	forEach(t, func(t *testing.T, d listener) {
 		s := start(t, setup{flags: []string{"--" + d.prefix + "-max-connections=1", "--" + d.prefix + "-reserved-connections=0"}})
 		first := s.connect(t, d)
-		if _, err := d.dial(bounded(t), s.addr(d.port), password); state(err) != "53300" {
+		if _, err := d.dial(bounded(t), s.addr(d.port), password); sqlStateOf(err) != "53300" {
 			t.Errorf("got %v, want 53300", err)
 		}
 		for _, other := range listeners {

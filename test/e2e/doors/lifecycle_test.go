@@ -44,7 +44,7 @@ func (s *server) refuses(t *testing.T, want string, phase fmt.Stringer) *protoco
 	for _, d := range listeners {
 		await(t, d.name+" refuses within 50 ms", func() bool {
 			began := time.Now()
-			if _, err := d.dial(bounded(t), s.addr(d.port), password); state(err) != "57P03" {
+			if _, err := d.dial(bounded(t), s.addr(d.port), password); sqlStateOf(err) != "57P03" {
 				t.Fatalf("%s in %v: got %v, want 57P03", d.name, phase, err)
 			}
 			return time.Since(began) < 50*time.Millisecond
@@ -82,7 +82,7 @@ func TestEveryPhase(t *testing.T) {
 	}
 	for _, d := range listeners {
 		s.connect(t, d).must(t, d.requests.read)
-		if _, err := d.dial(bounded(t), s.addr(d.port), "wrong"); state(err) != "28P01" {
+		if _, err := d.dial(bounded(t), s.addr(d.port), "wrong"); sqlStateOf(err) != "28P01" {
 			t.Errorf("%s with a wrong password: %v", d.name, err)
 		}
 	}

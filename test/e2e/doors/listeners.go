@@ -116,7 +116,7 @@ func (c Client) Sleep(ctx context.Context) error {
 	_, err := c.Query(ctx, c.at.requests.sleep)
 	// A blocking command is retried internally, and a gateway may learn before the listener that its
 	// user is denied.
-	for tick := time.Tick(5 * time.Millisecond); c.at.requests == inRESP && state(err) == "28000"; <-tick {
+	for tick := time.Tick(5 * time.Millisecond); c.at.requests == inRESP && sqlStateOf(err) == "28000"; <-tick {
 		_, err = c.Query(ctx, c.at.requests.sleep)
 	}
 	return err
@@ -129,7 +129,7 @@ func (c Client) Keeps() bool { return c.at.keepsSession }
 func (c Client) Close() { c.c.close() }
 
 // State returns the SQLSTATE of an error that a listener reported, or "" for any other error.
-func State(err error) string { return state(err) }
+func State(err error) string { return sqlStateOf(err) }
 
 // conn is a logged-in client. query returns the result of the last statement.
 type conn struct {
@@ -144,7 +144,7 @@ type answer struct {
 	Tag     string
 }
 
-func (a *answer) column(name string) { a.Columns = append(a.Columns, struct{ Name string }{name}) }
+func (a *answer) addColumn(name string) { a.Columns = append(a.Columns, struct{ Name string }{name}) }
 
 // refusal is an error that a listener reported, in a form that is the same for all protocols.
 type refusal struct {
@@ -168,7 +168,7 @@ func toRefusal(err error) error {
 	return err
 }
 
-func state(err error) string {
+func sqlStateOf(err error) string {
 	r, _ := errors.AsType[refusal](toRefusal(err))
 	return r.SQLState
 }
@@ -198,7 +198,7 @@ func dialPG(ctx context.Context, addr, user, password string) (*conn, error) {
 
 func readPG(r *pgconn.ResultReader) (a answer, err error) {
 	for _, f := range r.FieldDescriptions() {
-		a.column(f.Name)
+		a.addColumn(f.Name)
 	}
 	for r.NextRow() {
 		row := make([]any, len(r.Values()))
@@ -228,7 +228,7 @@ func dialNative(ctx context.Context, addr, user, password string) (*conn, error)
 		}
 		a := answer{Rows: res.Rows, Tag: res.Tag}
 		for _, c := range res.Columns {
-			a.column(c.Name)
+			a.addColumn(c.Name)
 		}
 		return a, nil
 	}}, nil
@@ -252,13 +252,13 @@ func queryOf(text string, params []any) map[string]any {
 	return q
 }
 
-func headers(user, password string) http.Header {
+func requestHeaders(user, password string) http.Header {
 	r := http.Request{Header: http.Header{"Content-Type": {"application/json"}}}
 	r.SetBasicAuth(user, password)
 	return r.Header
 }
 
-func problem(resp *http.Response) error {
+func decodeErrorResponse(resp *http.Response) error {
 	var r refusal
 	if err := json.NewDecoder(resp.Body).Decode(&r); err != nil {
 		return fmt.Errorf("%s: %w", resp.Status, err)
@@ -274,7 +274,7 @@ func dialHTTP(ctx context.Context, addr, user, password string) (*conn, error) {
 	c := &conn{close: transport.CloseIdleConnections, query: func(ctx context.Context, text string, params ...any) (answer, error) {
 		body, _ := json.Marshal(queryOf(text, params))
 		req, _ := http.NewRequestWithContext(ctx, "POST", "http://"+addr+"/v1/query", bytes.NewReader(body))
-		req.Header = headers(user, password)
+		req.Header = requestHeaders(user, password)
 		resp, err := transport.RoundTrip(req)
 		if err != nil {
 			return answer{}, err
@@ -282,7 +282,7 @@ func dialHTTP(ctx context.Context, addr, user, password string) (*conn, error) {
 		defer resp.Body.Close()
 		defer io.Copy(io.Discard, resp.Body)
 		if resp.StatusCode != http.StatusOK {
-			return answer{}, problem(resp)
+			return answer{}, decodeErrorResponse(resp)
 		}
 		var r results
 		err = json.NewDecoder(resp.Body).Decode(&r)
@@ -297,10 +297,10 @@ func dialHTTP(ctx context.Context, addr, user, password string) (*conn, error) {
 
 func dialWebSocket(ctx context.Context, addr, user, password string) (*conn, error) {
 	c, resp, err := websocket.Dial(ctx, "ws://"+addr+"/v1/ws", &websocket.DialOptions{
-		HTTPHeader: headers(user, password), HTTPClient: &http.Client{Transport: &http.Transport{MaxIdleConnsPerHost: -1}},
+		HTTPHeader: requestHeaders(user, password), HTTPClient: &http.Client{Transport: &http.Transport{MaxIdleConnsPerHost: -1}},
 	})
 	if err != nil && resp != nil {
-		return nil, problem(resp)
+		return nil, decodeErrorResponse(resp)
 	} else if err != nil {
 		return nil, err
 	}

@@ -16,7 +16,7 @@ func TestWrongPort(t *testing.T) {
 	for _, port := range []string{"native", "http", "resp", "ilp"} {
 		for _, mode := range []string{"disable", "prefer"} {
 			_, err := pgconn.Connect(bounded(t), embedded.DSN(s.addr(port), password)+"?sslmode="+mode)
-			if state(err) != "08P01" || !strings.Contains(err.Error(), "this port is for") {
+			if sqlStateOf(err) != "08P01" || !strings.Contains(err.Error(), "this port is for") {
 				t.Errorf("PostgreSQL's protocol at %s, sslmode=%s: %v", port, mode, err)
 			}
 		}
