@@ -36,7 +36,7 @@ func (a answer) String() string {
 	return strings.Join(append([]string{a.tag}, a.rows...), "; ")
 }
 
-func (a answer) same(b answer) bool {
+func (a answer) sameAs(b answer) bool {
 	if a.code != "" || b.code != "" {
 		return a.code == b.code
 	}
@@ -88,8 +88,8 @@ func (c *conn) start(ctx context.Context, sql string, step int) {
 	go func() { c.done <- c.run(ctx, sql) }()
 }
 
-// all runs statements that must succeed.
-func (c *conn) all(ctx context.Context, statements []string) error {
+// runAll runs statements that must succeed.
+func (c *conn) runAll(ctx context.Context, statements []string) error {
 	for _, sql := range statements {
 		if a := c.run(ctx, sql); a.code != "" {
 			return fmt.Errorf("%s: %s", sql, a)

@@ -14,8 +14,8 @@ const (
 	bankOpening  = 100
 )
 
-func (bank) name() string        { return "bank" }
-func (bank) flaw() faultInjector { return faultInjector{double: true} }
+func (bank) name() string                   { return "bank" }
+func (bank) detectableFault() faultInjector { return faultInjector{double: true} }
 
 func (bank) setup() []string {
 	return []string{
@@ -35,11 +35,11 @@ func (bank) clients() (fs []func(context.Context, *client) error) {
 	for _, level := range []string{"READ COMMITTED", "REPEATABLE READ"} {
 		fs = append(fs, func(ctx context.Context, c *client) error {
 			from, to, n := 1+c.rng.IntN(bankAccounts), 1+c.rng.IntN(bankAccounts), 1+c.rng.IntN(5)
-			return c.tx(ctx, level, func() error {
-				if _, _, err := c.do(ctx, "UPDATE bank SET balance = balance - $1 WHERE id = $2", n, from); err != nil {
+			return c.inTransaction(ctx, level, func() error {
+				if _, _, err := c.execStatement(ctx, "UPDATE bank SET balance = balance - $1 WHERE id = $2", n, from); err != nil {
 					return err
 				}
-				_, _, err := c.do(ctx, "UPDATE bank SET balance = balance + $1 WHERE id = $2", n, to)
+				_, _, err := c.execStatement(ctx, "UPDATE bank SET balance = balance + $1 WHERE id = $2", n, to)
 				return err
 			})
 		})
@@ -47,30 +47,30 @@ func (bank) clients() (fs []func(context.Context, *client) error) {
 	// This client uses a single autocommit statement.
 	fs = append(fs, func(ctx context.Context, c *client) error {
 		from := 1 + c.rng.IntN(bankAccounts)
-		_, _, err := c.do(ctx, "UPDATE bank SET balance = balance + CASE WHEN id = $1 THEN -1 ELSE 1 END WHERE id IN ($1, $2)", from, 1+from%bankAccounts)
+		_, _, err := c.execStatement(ctx, "UPDATE bank SET balance = balance + CASE WHEN id = $1 THEN -1 ELSE 1 END WHERE id IN ($1, $2)", from, 1+from%bankAccounts)
 		return err
 	}, func(ctx context.Context, c *client) error {
-		got, _, err := c.do(ctx, "SELECT sum(balance) FROM bank")
+		got, _, err := c.execStatement(ctx, "SELECT sum(balance) FROM bank")
 		if err != nil {
 			return err
 		}
-		return bankTotal(got.num(0, 0))
+		return bankTotal(got.intAt(0, 0))
 	}, func(ctx context.Context, c *client) error {
 		var one, all int64
-		err := c.tx(ctx, "REPEATABLE READ", func() error {
+		err := c.inTransaction(ctx, "REPEATABLE READ", func() error {
 			one = 0
 			for id := range bankAccounts {
-				got, _, err := c.do(ctx, "SELECT balance FROM bank WHERE id = $1", id+1)
+				got, _, err := c.execStatement(ctx, "SELECT balance FROM bank WHERE id = $1", id+1)
 				if err != nil {
 					return err
 				}
-				one += got.num(0, 0)
+				one += got.intAt(0, 0)
 			}
-			got, _, err := c.do(ctx, "SELECT sum(balance) FROM bank")
+			got, _, err := c.execStatement(ctx, "SELECT sum(balance) FROM bank")
 			if err != nil {
 				return err
 			}
-			all = got.num(0, 0)
+			all = got.intAt(0, 0)
 			return nil
 		})
 		if err != nil {
@@ -85,9 +85,9 @@ func (bank) clients() (fs []func(context.Context, *client) error) {
 }
 
 func (bank) check(ctx context.Context, c *client) error {
-	got, _, err := c.do(ctx, "SELECT sum(balance) FROM bank")
+	got, _, err := c.execStatement(ctx, "SELECT sum(balance) FROM bank")
 	if err != nil {
 		return err
 	}
-	return bankTotal(got.num(0, 0))
+	return bankTotal(got.intAt(0, 0))
 }

@@ -16,8 +16,8 @@ type causality struct {
 	a, b int        // the IDs of the two rows
 }
 
-func (*causality) name() string        { return "causality" }
-func (*causality) flaw() faultInjector { return faultInjector{stale: true} }
+func (*causality) name() string                   { return "causality" }
+func (*causality) detectableFault() faultInjector { return faultInjector{stale: true} }
 
 func (*causality) setup() []string {
 	return []string{
@@ -26,8 +26,8 @@ func (*causality) setup() []string {
 	}
 }
 
-// choose finds two rows on different shards.
-func (w *causality) choose(ctx context.Context, c *client) error {
+// chooseRows finds two rows on different shards.
+func (w *causality) chooseRows(ctx context.Context, c *client) error {
 	w.mu.Lock()
 	defer w.mu.Unlock()
 	if w.a != 0 {
@@ -35,7 +35,7 @@ func (w *causality) choose(ctx context.Context, c *client) error {
 	}
 	first, a := "", 0
 	for id := 1; id <= 60; id++ {
-		got, _, err := c.send(ctx, fmt.Sprintf("EXPLAIN SELECT * FROM causality WHERE id = %d", id), nil)
+		got, _, err := c.sendStatement(ctx, fmt.Sprintf("EXPLAIN SELECT * FROM causality WHERE id = %d", id), nil)
 		if err != nil {
 			return err
 		}
@@ -55,11 +55,11 @@ func (w *causality) clients() []func(context.Context, *client) error {
 	turn := make(chan int64, 1)
 	return []func(context.Context, *client) error{
 		func(ctx context.Context, c *client) error {
-			if err := w.choose(ctx, c); err != nil {
+			if err := w.chooseRows(ctx, c); err != nil {
 				return err
 			}
 			n := w.next.Add(1)
-			if _, _, err := c.do(ctx, "UPDATE causality SET v = $1 WHERE id = $2", n, w.a); err != nil {
+			if _, _, err := c.execStatement(ctx, "UPDATE causality SET v = $1 WHERE id = $2", n, w.a); err != nil {
 				return err
 			}
 			select {
@@ -72,34 +72,34 @@ func (w *causality) clients() []func(context.Context, *client) error {
 			select {
 			case n := <-turn:
 				// The value only increases, so a delayed write cannot overwrite a newer one.
-				_, _, err := c.do(ctx, "UPDATE causality SET v = $1 WHERE id = $2 AND v < $1", n, w.b)
+				_, _, err := c.execStatement(ctx, "UPDATE causality SET v = $1 WHERE id = $2 AND v < $1", n, w.b)
 				return err
 			case <-ctx.Done():
 				return nil
 			}
 		},
 		func(ctx context.Context, c *client) error { // one statement
-			if err := w.choose(ctx, c); err != nil {
+			if err := w.chooseRows(ctx, c); err != nil {
 				return err
 			}
-			got, _, err := c.do(ctx, "SELECT x.v, y.v FROM causality x, causality y WHERE x.id = $1 AND y.id = $2", w.a, w.b)
+			got, _, err := c.execStatement(ctx, "SELECT x.v, y.v FROM causality x, causality y WHERE x.id = $1 AND y.id = $2", w.a, w.b)
 			if err != nil {
 				return err
 			}
-			return w.checkOrder("one statement", got.num(0, 0), got.num(0, 1))
+			return w.checkOrder("one statement", got.intAt(0, 0), got.intAt(0, 1))
 		},
 		func(ctx context.Context, c *client) error { // reads both rows in one snapshot, first row first
-			if err := w.choose(ctx, c); err != nil {
+			if err := w.chooseRows(ctx, c); err != nil {
 				return err
 			}
 			var v [2]int64
-			err := c.tx(ctx, "REPEATABLE READ", func() error {
+			err := c.inTransaction(ctx, "REPEATABLE READ", func() error {
 				for i, id := range []int{w.a, w.b} {
-					got, _, err := c.do(ctx, "SELECT v FROM causality WHERE id = $1", id)
+					got, _, err := c.execStatement(ctx, "SELECT v FROM causality WHERE id = $1", id)
 					if err != nil {
 						return err
 					}
-					v[i] = got.num(0, 0)
+					v[i] = got.intAt(0, 0)
 				}
 				return nil
 			})
@@ -109,16 +109,16 @@ func (w *causality) clients() []func(context.Context, *client) error {
 			return w.checkOrder("a snapshot", v[0], v[1])
 		},
 		func(ctx context.Context, c *client) error { // reads in two statements, second row first
-			if err := w.choose(ctx, c); err != nil {
+			if err := w.chooseRows(ctx, c); err != nil {
 				return err
 			}
 			var v [2]int64
 			for i, id := range []int{w.b, w.a} {
-				got, _, err := c.do(ctx, "SELECT v FROM causality WHERE id = $1", id)
+				got, _, err := c.execStatement(ctx, "SELECT v FROM causality WHERE id = $1", id)
 				if err != nil {
 					return err
 				}
-				v[i] = got.num(0, 0)
+				v[i] = got.intAt(0, 0)
 			}
 			return w.checkOrder("two statements", v[1], v[0])
 		},

@@ -34,8 +34,8 @@ type rows [][]string
 // errNoRow is the value that num panics with. It ends the workload with a failure.
 var errNoRow = errors.New("a read did not return a row that must exist")
 
-// num returns a field as a number.
-func (r rows) num(row, col int) int64 {
+// intAt returns a field as a number.
+func (r rows) intAt(row, col int) int64 {
 	if row >= len(r) {
 		panic(errNoRow)
 	}
@@ -49,16 +49,16 @@ var (
 	errUnknown = errors.New("outcome unknown")
 )
 
-// do executes a statement. It returns errAborted if neither the statement nor its transaction took
+// execStatement executes a statement. It returns errAborted if neither the statement nor its transaction took
 // effect, and errUnknown if the outcome is unknown. Any other error is unexpected.
-func (c *client) do(ctx context.Context, sql string, args ...any) (rows, int64, error) {
+func (c *client) execStatement(ctx context.Context, sql string, args ...any) (rows, int64, error) {
 	if c.plant != nil {
-		return c.plant.do(ctx, c, sql, args)
+		return c.plant.execWithFault(ctx, c, sql, args)
 	}
-	return c.send(ctx, sql, args)
+	return c.sendStatement(ctx, sql, args)
 }
 
-func (c *client) send(ctx context.Context, sql string, args []any) (rows, int64, error) {
+func (c *client) sendStatement(ctx context.Context, sql string, args []any) (rows, int64, error) {
 	if c.c == nil || c.c.IsClosed() {
 		// A transaction cannot continue on a new connection.
 		if sql == "COMMIT" {
@@ -90,7 +90,7 @@ func (c *client) send(ctx context.Context, sql string, args []any) (rows, int64,
 	res := c.c.ExecParams(limit, sql, params, nil, nil, nil).Read()
 	if err := res.Err; err != nil {
 		c.stats.recordError(err, c.c.IsClosed())
-		return nil, 0, classify(err)
+		return nil, 0, classifyError(err)
 	}
 	out := make(rows, len(res.Rows))
 	for i, r := range res.Rows {
@@ -102,7 +102,7 @@ func (c *client) send(ctx context.Context, sql string, args []any) (rows, int64,
 	return out, res.CommandTag.RowsAffected(), nil
 }
 
-func classify(err error) error {
+func classifyError(err error) error {
 	var pg *pgconn.PgError
 	if !errors.As(err, &pg) {
 		return errUnknown // the connection broke
@@ -116,24 +116,24 @@ func classify(err error) error {
 	return fmt.Errorf("%s: %s", pg.Code, pg.Message)
 }
 
-// tx runs f in a transaction. Any error before COMMIT aborts the transaction.
-func (c *client) tx(ctx context.Context, level string, f func() error) error {
-	if _, _, err := c.do(ctx, "BEGIN ISOLATION LEVEL "+level); err != nil {
-		return aborted(err)
+// inTransaction runs f in a transaction. Any error before COMMIT aborts the transaction.
+func (c *client) inTransaction(ctx context.Context, level string, f func() error) error {
+	if _, _, err := c.execStatement(ctx, "BEGIN ISOLATION LEVEL "+level); err != nil {
+		return asAborted(err)
 	}
 	if err := f(); err != nil {
 		if c.c != nil && !c.c.IsClosed() {
-			c.send(ctx, "ROLLBACK", nil)
+			c.sendStatement(ctx, "ROLLBACK", nil)
 		}
-		return aborted(err)
+		return asAborted(err)
 	}
-	_, _, err := c.do(ctx, "COMMIT")
+	_, _, err := c.execStatement(ctx, "COMMIT")
 	return err
 }
 
-// aborted converts the error of a transaction that has not reached COMMIT, whose outcome cannot be
+// asAborted converts the error of a transaction that has not reached COMMIT, whose outcome cannot be
 // unknown.
-func aborted(err error) error {
+func asAborted(err error) error {
 	if errors.Is(err, errUnknown) {
 		return errAborted
 	}
@@ -159,13 +159,13 @@ type faultInjector struct {
 
 const plantEvery = 8
 
-func (p *faultInjector) do(ctx context.Context, c *client, sql string, args []any) (rows, int64, error) {
+func (p *faultInjector) execWithFault(ctx context.Context, c *client, sql string, args []any) (rows, int64, error) {
 	read := strings.HasPrefix(sql, "SELECT")
 	write := strings.HasPrefix(sql, "UPDATE") || strings.HasPrefix(sql, "INSERT")
 	if p.lose && write && c.rng.IntN(plantEvery) == 0 {
 		return nil, 1, nil
 	}
-	out, n, err := c.send(ctx, sql, args)
+	out, n, err := c.sendStatement(ctx, sql, args)
 	if err != nil {
 		return out, n, err
 	}
@@ -183,7 +183,7 @@ func (p *faultInjector) do(ctx context.Context, c *client, sql string, args []an
 			return old, n, nil
 		}
 	case p.double && write && c.rng.IntN(plantEvery) == 0:
-		if _, _, err := c.send(ctx, sql, args); err != nil {
+		if _, _, err := c.sendStatement(ctx, sql, args); err != nil {
 			return nil, 0, err
 		}
 	}

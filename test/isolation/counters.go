@@ -25,7 +25,7 @@ func (w *counters) table() string {
 }
 
 func (w *counters) name() string { return w.table() }
-func (w *counters) flaw() faultInjector {
+func (w *counters) detectableFault() faultInjector {
 	return faultInjector{stale: w.readFirst, double: !w.readFirst}
 }
 
@@ -43,21 +43,21 @@ func (w *counters) clients() (fs []func(context.Context, *client) error) {
 			var err error
 			switch {
 			case w.readFirst:
-				err = c.tx(ctx, "REPEATABLE READ", func() error {
-					got, _, err := c.do(ctx, "SELECT v FROM updates WHERE id = $1", k)
+				err = c.inTransaction(ctx, "REPEATABLE READ", func() error {
+					got, _, err := c.execStatement(ctx, "SELECT v FROM updates WHERE id = $1", k)
 					if err != nil {
 						return err
 					}
-					_, _, err = c.do(ctx, "UPDATE updates SET v = $1 WHERE id = $2", got.num(0, 0)+1, k)
+					_, _, err = c.execStatement(ctx, "UPDATE updates SET v = $1 WHERE id = $2", got.intAt(0, 0)+1, k)
 					return err
 				})
 			case i == 0: // in a transaction
-				err = c.tx(ctx, "READ COMMITTED", func() error {
-					_, _, err := c.do(ctx, "UPDATE counters SET v = v + 1 WHERE id = $1", k)
+				err = c.inTransaction(ctx, "READ COMMITTED", func() error {
+					_, _, err := c.execStatement(ctx, "UPDATE counters SET v = v + 1 WHERE id = $1", k)
 					return err
 				})
 			default:
-				_, _, err = c.do(ctx, "UPDATE counters SET v = v + 1 WHERE id = $1", k)
+				_, _, err = c.execStatement(ctx, "UPDATE counters SET v = v + 1 WHERE id = $1", k)
 			}
 			switch {
 			case err == nil:
@@ -73,11 +73,11 @@ func (w *counters) clients() (fs []func(context.Context, *client) error) {
 
 func (w *counters) check(ctx context.Context, c *client) error {
 	for k := range counterKeys {
-		got, _, err := c.do(ctx, "SELECT v FROM "+w.table()+" WHERE id = $1", k)
+		got, _, err := c.execStatement(ctx, "SELECT v FROM "+w.table()+" WHERE id = $1", k)
 		if err != nil {
 			return err
 		}
-		v, acked, unknown := got.num(0, 0), w.acked[k].Load(), w.unknown[k].Load()
+		v, acked, unknown := got.intAt(0, 0), w.acked[k].Load(), w.unknown[k].Load()
 		if v < acked || v > acked+unknown {
 			return fmt.Errorf("counter %d is %d, want %d and up to %d more", k, v, acked, unknown)
 		}

@@ -14,8 +14,8 @@ type families struct{ next atomic.Int64 }
 
 const sharedParents = 6 // every other parent belongs to a single client
 
-func (*families) name() string        { return "families" }
-func (*families) flaw() faultInjector { return faultInjector{lose: true} }
+func (*families) name() string                   { return "families" }
+func (*families) detectableFault() faultInjector { return faultInjector{lose: true} }
 
 func (*families) setup() []string {
 	return []string{
@@ -38,27 +38,27 @@ func (w *families) clients() (fs []func(context.Context, *client) error) {
 			var err error
 			switch i {
 			case 0:
-				if _, _, err = c.do(ctx, "INSERT INTO parents VALUES ($1) ON CONFLICT DO NOTHING", parent); err == nil {
-					_, _, err = c.do(ctx, "UPDATE parents SET v = v + 1 WHERE id = $1", parent)
+				if _, _, err = c.execStatement(ctx, "INSERT INTO parents VALUES ($1) ON CONFLICT DO NOTHING", parent); err == nil {
+					_, _, err = c.execStatement(ctx, "UPDATE parents SET v = v + 1 WHERE id = $1", parent)
 				}
 			case 1:
-				err = c.tx(ctx, "READ COMMITTED", func() error {
-					if _, _, err := c.do(ctx, "INSERT INTO heirs VALUES ($1, $2)", id, parent); err != nil {
+				err = c.inTransaction(ctx, "READ COMMITTED", func() error {
+					if _, _, err := c.execStatement(ctx, "INSERT INTO heirs VALUES ($1, $2)", id, parent); err != nil {
 						return err
 					}
-					_, _, err := c.do(ctx, "INSERT INTO wards VALUES ($1, $2)", id, parent)
+					_, _, err := c.execStatement(ctx, "INSERT INTO wards VALUES ($1, $2)", id, parent)
 					return err
 				})
 			case 2:
-				_, _, err = c.do(ctx, "UPDATE parents SET name = $1 WHERE id = $2", id, parent)
+				_, _, err = c.execStatement(ctx, "UPDATE parents SET name = $1 WHERE id = $2", id, parent)
 			case 3:
-				err = c.tx(ctx, "REPEATABLE READ", func() error {
-					_, _, err := c.do(ctx, "INSERT INTO namesakes SELECT $1::bigint, name FROM parents WHERE id = $2 AND name IS NOT NULL", id, parent)
+				err = c.inTransaction(ctx, "REPEATABLE READ", func() error {
+					_, _, err := c.execStatement(ctx, "INSERT INTO namesakes SELECT $1::bigint, name FROM parents WHERE id = $2 AND name IS NOT NULL", id, parent)
 					return err
 				})
 			default:
-				if _, _, err = c.do(ctx, "DELETE FROM parents WHERE id = $1", parent); isForeignKeyViolation(err) {
-					_, _, err = c.do(ctx, "DELETE FROM wards WHERE parent = $1", parent)
+				if _, _, err = c.execStatement(ctx, "DELETE FROM parents WHERE id = $1", parent); isForeignKeyViolation(err) {
+					_, _, err = c.execStatement(ctx, "DELETE FROM wards WHERE parent = $1", parent)
 				}
 			}
 			if isForeignKeyViolation(err) {
@@ -69,10 +69,10 @@ func (w *families) clients() (fs []func(context.Context, *client) error) {
 	}
 	return append(fs, func(ctx context.Context, c *client) error {
 		id := sharedParents + w.next.Add(1)
-		if _, _, err := c.do(ctx, "INSERT INTO parents VALUES ($1)", id); err != nil {
+		if _, _, err := c.execStatement(ctx, "INSERT INTO parents VALUES ($1)", id); err != nil {
 			return err
 		}
-		_, _, err := c.do(ctx, "INSERT INTO heirs VALUES ($1, $1)", id)
+		_, _, err := c.execStatement(ctx, "INSERT INTO heirs VALUES ($1, $1)", id)
 		if isForeignKeyViolation(err) {
 			return fmt.Errorf("parent %d was acknowledged and is not there", id)
 		}
@@ -82,7 +82,7 @@ func (w *families) clients() (fs []func(context.Context, *client) error) {
 
 func (w *families) check(ctx context.Context, c *client) error {
 	for children, key := range map[string]string{"heirs": "id", "wards": "id", "namesakes": "name"} {
-		got, _, err := c.do(ctx, "SELECT id, parent FROM "+children+" c WHERE NOT EXISTS (SELECT FROM parents p WHERE p."+key+" = c.parent)")
+		got, _, err := c.execStatement(ctx, "SELECT id, parent FROM "+children+" c WHERE NOT EXISTS (SELECT FROM parents p WHERE p."+key+" = c.parent)")
 		if err != nil {
 			return err
 		}

@@ -96,11 +96,11 @@ func underFaults(t *testing.T, cfg cluster.Config, targets []target) *history {
 			}
 			for _, f := range some {
 				p := target.find(c)
-				before, _ := h.stats.measured()
-				h.stats.measure()
+				before, _ := h.stats.readMeasurement()
+				h.stats.startMeasurement()
 				f.strike(c, p)
 				work(t, d)
-				during, gap := h.stats.measured()
+				during, gap := h.stats.readMeasurement()
 				f.heal(c, p)
 				h.progress(t, h.done.Load())
 				t.Logf("%s of %s, %s: %d operations during the fault, the longest gap %v",

@@ -16,9 +16,9 @@ type fork struct {
 	seen  map[int64][2]bool // for each pair, whether a reader saw only the first row or only the second
 }
 
-func (*fork) name() string        { return "fork" }
-func (*fork) flaw() faultInjector { return faultInjector{stale: true} }
-func (*fork) setup() []string     { return []string{"CREATE TABLE fork (id int PRIMARY KEY)"} }
+func (*fork) name() string                   { return "fork" }
+func (*fork) detectableFault() faultInjector { return faultInjector{stale: true} }
+func (*fork) setup() []string                { return []string{"CREATE TABLE fork (id int PRIMARY KEY)"} }
 
 func (f *fork) clients() (fs []func(context.Context, *client) error) {
 	for side := range 2 {
@@ -27,10 +27,10 @@ func (f *fork) clients() (fs []func(context.Context, *client) error) {
 			// Wait for the other writer, so that both write the next pair together. Also pause at
 			// random, so that readers can see one row without the other.
 			if g > f.group[1-side].Load() || c.rng.IntN(4) > 0 {
-				_, _, err := c.do(ctx, "SELECT 1")
+				_, _, err := c.execStatement(ctx, "SELECT 1")
 				return err
 			}
-			_, _, err := c.do(ctx, "INSERT INTO fork VALUES ($1) ON CONFLICT DO NOTHING", 2*g+int64(side))
+			_, _, err := c.execStatement(ctx, "INSERT INTO fork VALUES ($1) ON CONFLICT DO NOTHING", 2*g+int64(side))
 			if err == nil {
 				f.group[side].Add(1)
 			}
@@ -43,12 +43,12 @@ func (f *fork) clients() (fs []func(context.Context, *client) error) {
 			var there [2]bool
 			look := func(ids ...any) error {
 				for _, id := range ids {
-					got, _, err := c.do(ctx, "SELECT id FROM fork WHERE id = $1", id)
+					got, _, err := c.execStatement(ctx, "SELECT id FROM fork WHERE id = $1", id)
 					if err != nil {
 						return err
 					}
 					if len(got) == 1 {
-						there[got.num(0, 0)-2*g] = true
+						there[got.intAt(0, 0)-2*g] = true
 					}
 				}
 				return nil
@@ -56,12 +56,12 @@ func (f *fork) clients() (fs []func(context.Context, *client) error) {
 			var err error
 			if r%2 == 0 {
 				first := int64(r / 2)
-				err = c.tx(ctx, "REPEATABLE READ", func() error { return look(2*g+first, 2*g+1-first) })
+				err = c.inTransaction(ctx, "REPEATABLE READ", func() error { return look(2*g+first, 2*g+1-first) })
 			} else {
 				var got rows
-				got, _, err = c.do(ctx, "SELECT id FROM fork WHERE id IN ($1, $2)", 2*g, 2*g+1)
+				got, _, err = c.execStatement(ctx, "SELECT id FROM fork WHERE id IN ($1, $2)", 2*g, 2*g+1)
 				for i := range got {
-					there[got.num(i, 0)-2*g] = true
+					there[got.intAt(i, 0)-2*g] = true
 				}
 			}
 			if err != nil {
@@ -88,12 +88,12 @@ func (f *fork) clients() (fs []func(context.Context, *client) error) {
 }
 
 func (f *fork) check(ctx context.Context, c *client) error {
-	got, _, err := c.do(ctx, "SELECT count(*) FROM fork")
+	got, _, err := c.execStatement(ctx, "SELECT count(*) FROM fork")
 	if err != nil {
 		return err
 	}
 	want := f.group[0].Load() + f.group[1].Load()
-	if n := got.num(0, 0); n < want || n > want+2 {
+	if n := got.intAt(0, 0); n < want || n > want+2 {
 		return fmt.Errorf("there are %d rows, want %d", n, want)
 	}
 	if want == 0 {

@@ -13,8 +13,8 @@ const (
 	indexedValues = 4
 )
 
-func (indexes) name() string        { return "indexes" }
-func (indexes) flaw() faultInjector { return faultInjector{stale: true} }
+func (indexes) name() string                   { return "indexes" }
+func (indexes) detectableFault() faultInjector { return faultInjector{stale: true} }
 
 func (indexes) setup() []string {
 	return []string{
@@ -31,15 +31,15 @@ func (indexes) clients() (fs []func(context.Context, *client) error) {
 			var err error
 			switch i {
 			case 0:
-				_, _, err = c.do(ctx, "UPDATE indexes SET v = $1 WHERE id = $2", v, id)
+				_, _, err = c.execStatement(ctx, "UPDATE indexes SET v = $1 WHERE id = $2", v, id)
 			case 1: // find the rows through the index that is being updated
-				_, _, err = c.do(ctx, "UPDATE indexes SET v = $1, w = w + 1 WHERE v = $2", v, c.rng.IntN(indexedValues))
+				_, _, err = c.execStatement(ctx, "UPDATE indexes SET v = $1, w = w + 1 WHERE v = $2", v, c.rng.IntN(indexedValues))
 			default:
-				err = c.tx(ctx, "READ COMMITTED", func() error {
-					if _, _, err := c.do(ctx, "DELETE FROM indexes WHERE id = $1", id); err != nil {
+				err = c.inTransaction(ctx, "READ COMMITTED", func() error {
+					if _, _, err := c.execStatement(ctx, "DELETE FROM indexes WHERE id = $1", id); err != nil {
 						return err
 					}
-					_, _, err := c.do(ctx, "INSERT INTO indexes VALUES ($1, $2, 0)", id, v)
+					_, _, err := c.execStatement(ctx, "INSERT INTO indexes VALUES ($1, $2, 0)", id, v)
 					return err
 				})
 			}
@@ -49,11 +49,11 @@ func (indexes) clients() (fs []func(context.Context, *client) error) {
 	return append(fs, func(ctx context.Context, c *client) error {
 		var byIndex, byRow rows
 		v := c.rng.IntN(indexedValues)
-		err := c.tx(ctx, "REPEATABLE READ", func() (err error) {
-			if byIndex, _, err = c.do(ctx, "SELECT id FROM indexes WHERE v = $1 ORDER BY id", v); err != nil {
+		err := c.inTransaction(ctx, "REPEATABLE READ", func() (err error) {
+			if byIndex, _, err = c.execStatement(ctx, "SELECT id FROM indexes WHERE v = $1 ORDER BY id", v); err != nil {
 				return err
 			}
-			byRow, _, err = c.do(ctx, "SELECT id FROM indexes WHERE v + 0 = $1 ORDER BY id", v)
+			byRow, _, err = c.execStatement(ctx, "SELECT id FROM indexes WHERE v + 0 = $1 ORDER BY id", v)
 			return err
 		})
 		if err != nil {
@@ -62,11 +62,11 @@ func (indexes) clients() (fs []func(context.Context, *client) error) {
 		return sameRows(v, byIndex, byRow)
 	}, func(ctx context.Context, c *client) error { // one statement
 		v := c.rng.IntN(indexedValues)
-		got, _, err := c.do(ctx, "SELECT count(*), (SELECT count(*) FROM indexes WHERE v + 0 = $1), (SELECT count(*) FROM indexes) FROM indexes WHERE v = $1", v)
+		got, _, err := c.execStatement(ctx, "SELECT count(*), (SELECT count(*) FROM indexes WHERE v + 0 = $1), (SELECT count(*) FROM indexes) FROM indexes WHERE v = $1", v)
 		if err != nil {
 			return err
 		}
-		if got.num(0, 0) != got.num(0, 1) || got.num(0, 2) != indexedRows {
+		if got.intAt(0, 0) != got.intAt(0, 1) || got.intAt(0, 2) != indexedRows {
 			return fmt.Errorf("in one statement the index has %s rows with %d, the table %s; in all %s of %d", got[0][0], v, got[0][1], got[0][2], indexedRows)
 		}
 		return nil
@@ -82,11 +82,11 @@ func sameRows(v int, byIndex, byRow rows) error {
 
 func (indexes) check(ctx context.Context, c *client) error {
 	for v := range indexedValues {
-		byIndex, _, err := c.do(ctx, "SELECT id FROM indexes WHERE v = $1 ORDER BY id", v)
+		byIndex, _, err := c.execStatement(ctx, "SELECT id FROM indexes WHERE v = $1 ORDER BY id", v)
 		if err != nil {
 			return err
 		}
-		byRow, _, err := c.do(ctx, "SELECT id FROM indexes WHERE v + 0 = $1 ORDER BY id", v)
+		byRow, _, err := c.execStatement(ctx, "SELECT id FROM indexes WHERE v + 0 = $1 ORDER BY id", v)
 		if err != nil {
 			return err
 		}

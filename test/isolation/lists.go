@@ -34,8 +34,8 @@ type listTx struct {
 
 const listKeys = 6
 
-func (*lists) name() string        { return "lists" }
-func (*lists) flaw() faultInjector { return faultInjector{stale: true} }
+func (*lists) name() string                   { return "lists" }
+func (*lists) detectableFault() faultInjector { return faultInjector{stale: true} }
 
 func (*lists) setup() []string {
 	return []string{
@@ -58,11 +58,11 @@ func parseList(s string) (l []int64) {
 func (w *lists) clients() (fs []func(context.Context, *client) error) {
 	for range 4 {
 		fs = append(fs, func(ctx context.Context, c *client) error {
-			tx := &listTx{begin: tick(), appends: map[int]int64{}, reads: map[int][]int64{}}
-			err := c.tx(ctx, "REPEATABLE READ", func() error {
+			tx := &listTx{begin: nanosSinceEpoch(), appends: map[int]int64{}, reads: map[int][]int64{}}
+			err := c.inTransaction(ctx, "REPEATABLE READ", func() error {
 				keys := c.rng.Perm(listKeys)
 				for _, k := range keys[:1+c.rng.IntN(3)] {
-					got, _, err := c.do(ctx, "SELECT v FROM lists WHERE id = $1", k)
+					got, _, err := c.execStatement(ctx, "SELECT v FROM lists WHERE id = $1", k)
 					if err != nil {
 						return err
 					}
@@ -71,13 +71,13 @@ func (w *lists) clients() (fs []func(context.Context, *client) error) {
 				for _, k := range keys[1 : 1+c.rng.IntN(3)] {
 					e := w.next.Add(1)
 					tx.appends[k] = e
-					if _, _, err := c.do(ctx, "UPDATE lists SET v = v || $1 WHERE id = $2", fmt.Sprint(" ", e), k); err != nil {
+					if _, _, err := c.execStatement(ctx, "UPDATE lists SET v = v || $1 WHERE id = $2", fmt.Sprint(" ", e), k); err != nil {
 						return err
 					}
 				}
 				return nil
 			})
-			tx.end = tick()
+			tx.end = nanosSinceEpoch()
 			switch {
 			case errors.Is(err, errUnknown):
 				tx.unknown, tx.end = true, math.MaxInt64
@@ -96,7 +96,7 @@ func (w *lists) clients() (fs []func(context.Context, *client) error) {
 func (w *lists) check(ctx context.Context, c *client) error {
 	final := map[int][]int64{}
 	for k := range listKeys {
-		got, _, err := c.do(ctx, "SELECT v FROM lists WHERE id = $1", k)
+		got, _, err := c.execStatement(ctx, "SELECT v FROM lists WHERE id = $1", k)
 		if err != nil {
 			return err
 		}

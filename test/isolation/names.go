@@ -20,8 +20,8 @@ type names struct {
 
 const sharedNames = 8 // every other name equals its row's ID
 
-func (*names) name() string        { return "names" }
-func (*names) flaw() faultInjector { return faultInjector{lose: true} }
+func (*names) name() string                   { return "names" }
+func (*names) detectableFault() faultInjector { return faultInjector{lose: true} }
 
 func (*names) setup() []string {
 	return []string{"CREATE TABLE names (id bigint PRIMARY KEY, name bigint UNIQUE, v int DEFAULT 0)"}
@@ -37,24 +37,24 @@ func (w *names) clients() (fs []func(context.Context, *client) error) {
 			var err error
 			switch i {
 			case 0:
-				if _, _, err = c.do(ctx, "INSERT INTO names (id, name) VALUES ($1, $2)", id, name); isUniqueViolation(err) {
-					_, _, err = c.do(ctx, "INSERT INTO names (id, name) VALUES ($1, $1)", id)
+				if _, _, err = c.execStatement(ctx, "INSERT INTO names (id, name) VALUES ($1, $2)", id, name); isUniqueViolation(err) {
+					_, _, err = c.execStatement(ctx, "INSERT INTO names (id, name) VALUES ($1, $1)", id)
 				}
 			case 1: // a transaction can reuse a name that it has deleted
-				err = c.tx(ctx, "READ COMMITTED", func() error {
-					_, n, err := c.do(ctx, "DELETE FROM names WHERE name = $1", name)
+				err = c.inTransaction(ctx, "READ COMMITTED", func() error {
+					_, n, err := c.execStatement(ctx, "DELETE FROM names WHERE name = $1", name)
 					if err != nil || n == 0 {
 						return err
 					}
-					if _, _, err = c.do(ctx, "INSERT INTO names (id, name) VALUES ($1, $2)", id, name); isUniqueViolation(err) {
+					if _, _, err = c.execStatement(ctx, "INSERT INTO names (id, name) VALUES ($1, $2)", id, name); isUniqueViolation(err) {
 						return fmt.Errorf("name %d is taken by a row that the transaction has deleted", name)
 					}
 					return err
 				})
 			case 2:
-				_, _, err = c.do(ctx, "INSERT INTO names (id, name) VALUES ($1, $2) ON CONFLICT (name) DO UPDATE SET v = names.v + 1", id, name)
+				_, _, err = c.execStatement(ctx, "INSERT INTO names (id, name) VALUES ($1, $2) ON CONFLICT (name) DO UPDATE SET v = names.v + 1", id, name)
 			default:
-				if _, _, err = c.do(ctx, "UPDATE names SET name = $1 WHERE name = $2", name, c.rng.IntN(sharedNames)); isUniqueViolation(err) {
+				if _, _, err = c.execStatement(ctx, "UPDATE names SET name = $1 WHERE name = $2", name, c.rng.IntN(sharedNames)); isUniqueViolation(err) {
 					err = nil
 				}
 			}
@@ -66,7 +66,7 @@ func (w *names) clients() (fs []func(context.Context, *client) error) {
 	}
 	return append(fs, func(ctx context.Context, c *client) error {
 		id := sharedNames + w.next.Add(1)
-		_, _, err := c.do(ctx, "INSERT INTO names (id, name) VALUES ($1, $1)", id)
+		_, _, err := c.execStatement(ctx, "INSERT INTO names (id, name) VALUES ($1, $1)", id)
 		if err == nil {
 			w.mu.Lock()
 			w.kept = append(w.kept, id)
@@ -77,14 +77,14 @@ func (w *names) clients() (fs []func(context.Context, *client) error) {
 }
 
 func (w *names) check(ctx context.Context, c *client) error {
-	got, _, err := c.do(ctx, "SELECT name, count(*) FROM names GROUP BY name HAVING count(*) > 1")
+	got, _, err := c.execStatement(ctx, "SELECT name, count(*) FROM names GROUP BY name HAVING count(*) > 1")
 	if err != nil {
 		return err
 	}
 	if len(got) > 0 {
 		return fmt.Errorf("names that several rows have: %v", got)
 	}
-	if got, _, err = c.do(ctx, "SELECT id FROM names WHERE id = name"); err != nil {
+	if got, _, err = c.execStatement(ctx, "SELECT id FROM names WHERE id = name"); err != nil {
 		return err
 	}
 	there := map[string]bool{}
@@ -98,11 +98,11 @@ func (w *names) check(ctx context.Context, c *client) error {
 	}
 	// A name must be available exactly if no row has it.
 	for name := range sharedNames {
-		got, _, err := c.do(ctx, "SELECT id FROM names WHERE name + 0 = $1", name)
+		got, _, err := c.execStatement(ctx, "SELECT id FROM names WHERE name + 0 = $1", name)
 		if err != nil {
 			return err
 		}
-		_, _, err = c.do(ctx, "INSERT INTO names (id, name) VALUES ($1, $2)", sharedNames+w.next.Add(1), name)
+		_, _, err = c.execStatement(ctx, "INSERT INTO names (id, name) VALUES ($1, $2)", sharedNames+w.next.Add(1), name)
 		if err != nil && !isUniqueViolation(err) || errors.Is(err, errUnknown) {
 			return err
 		}

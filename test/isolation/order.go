@@ -2,10 +2,10 @@ package isolation
 
 import "math/rand/v2"
 
-// orders returns interleavings of n[0] steps of session 0, n[1] steps of session 1, and so on. Each
+// interleavings returns interleavings of n[0] steps of session 0, n[1] steps of session 1, and so on. Each
 // is a list of session numbers. It returns all interleavings if most is 0 or their number does not
 // exceed it, and otherwise a sample without repetition.
-func orders(rng *rand.Rand, n []int, most int) [][]int {
+func interleavings(rng *rand.Rand, n []int, most int) [][]int {
 	total := 1
 	steps := 0
 	for _, k := range n { // the multinomial, as a product of binomials

@@ -82,7 +82,7 @@ func TestDifferencesAreFound(t *testing.T) {
 		{name: "b", steps: []step{{sql: "UPDATE t SET v = v + 1 WHERE id = 1 RETURNING v"}}},
 	}}
 	for _, c := range []*conn{want[2], got[2]} {
-		if err := c.all(ctx, []string{"CREATE TABLE t (id int PRIMARY KEY, v int)", "INSERT INTO t VALUES (1, 0), (2, 0)"}); err != nil {
+		if err := c.runAll(ctx, []string{"CREATE TABLE t (id int PRIMARY KEY, v int)", "INSERT INTO t VALUES (1, 0), (2, 0)"}); err != nil {
 			t.Fatal(err)
 		}
 	}
@@ -93,14 +93,14 @@ func TestDifferencesAreFound(t *testing.T) {
 		{"COMMIT", "SAVEPOINT s", "got SAVEPOINT, want COMMIT"},
 		{"RETURNING v", "RETURNING v / 0", "got 22012"},
 	} {
-		st, err := play(ctx, want[:2], sc, order, waitsFor(want[2]))
+		st, err := playOnPostgres(ctx, want[:2], sc, order, waitsFor(want[2]))
 		if err != nil {
 			t.Fatal(err)
 		}
 		for i := range st {
 			st[i].sql = strings.ReplaceAll(st[i].sql, flaw.old, flaw.new)
 		}
-		difference, _ := replay(ctx, got[:2], sc, st)
+		difference, _ := replayOnNodeDB(ctx, got[:2], sc, st)
 		if !strings.Contains(difference, flaw.finds) {
 			t.Errorf("%s instead of %s: got %q, want %q", flaw.new, flaw.old, difference, flaw.finds)
 		}
@@ -108,7 +108,7 @@ func TestDifferencesAreFound(t *testing.T) {
 			t.Fatal(err)
 		}
 		for _, c := range []*conn{want[2], got[2]} {
-			if err := c.all(ctx, []string{"UPDATE t SET v = 0"}); err != nil {
+			if err := c.runAll(ctx, []string{"UPDATE t SET v = 0"}); err != nil {
 				t.Fatal(err)
 			}
 		}
@@ -134,9 +134,9 @@ func permute(t *testing.T, pg, nodedb *pool, sc *script, placement string, rng *
 	want, got = want[:len(want)-1], got[:len(got)-1]
 	id := serial.Add(1)
 	for _, table := range sc.tables {
-		sc = sc.replace(table, fmt.Sprintf("%s_%d", table, id))
+		sc = sc.replacePlaceholder(table, fmt.Sprintf("%s_%d", table, id))
 	}
-	if err := errors.Join(wantSetup.all(ctx, sc.setup), gotSetup.all(ctx, sc.setup)); err != nil {
+	if err := errors.Join(wantSetup.runAll(ctx, sc.setup), gotSetup.runAll(ctx, sc.setup)); err != nil {
 		t.Fatal(err)
 	}
 	keys, err := choose(ctx, gotSetup, fmt.Sprintf("%s_%d", sc.tables[0], id), placement)
@@ -144,7 +144,7 @@ func permute(t *testing.T, pg, nodedb *pool, sc *script, placement string, rng *
 		t.Fatal(err)
 	}
 	for i, k := range keys {
-		sc = sc.replace(fmt.Sprintf("k%d", i+1), strconv.Itoa(k))
+		sc = sc.replacePlaceholder(fmt.Sprintf("k%d", i+1), strconv.Itoa(k))
 	}
 	var clear []string
 	for i := len(sc.tables) - 1; i >= 0; i-- {
@@ -159,15 +159,15 @@ func permute(t *testing.T, pg, nodedb *pool, sc *script, placement string, rng *
 	}
 	bad := 0
 	for _, order := range sc.list(rng, n, most) {
-		if err := errors.Join(wantSetup.all(ctx, clear), wantSetup.all(ctx, sc.fill), gotSetup.all(ctx, clear), gotSetup.all(ctx, sc.fill)); err != nil {
+		if err := errors.Join(wantSetup.runAll(ctx, clear), wantSetup.runAll(ctx, sc.fill), gotSetup.runAll(ctx, clear), gotSetup.runAll(ctx, sc.fill)); err != nil {
 			t.Fatal(err)
 		}
-		st, err := play(ctx, want, sc, order, waitsFor(wantSetup))
+		st, err := playOnPostgres(ctx, want, sc, order, waitsFor(wantSetup))
 		if err != nil {
 			t.Fatal(err)
 		}
 		played.Add(1)
-		difference, stopped := replay(ctx, got, sc, st)
+		difference, stopped := replayOnNodeDB(ctx, got, sc, st)
 		if err := errors.Join(abortAll(ctx, want), abortAll(ctx, got)); err != nil {
 			t.Fatal(err)
 		}
@@ -183,7 +183,7 @@ func permute(t *testing.T, pg, nodedb *pool, sc *script, placement string, rng *
 			continue
 		}
 		for _, sql := range sc.check {
-			if w, g := wantSetup.run(ctx, sql), gotSetup.run(ctx, sql); !w.same(g) {
+			if w, g := wantSetup.run(ctx, sql), gotSetup.run(ctx, sql); !w.sameAs(g) {
 				t.Errorf("%s: in the end there is %s, want %s\n%s", placement, g, w, st.formatUpTo(sc.sessions, len(st)))
 			}
 		}
@@ -193,7 +193,7 @@ func permute(t *testing.T, pg, nodedb *pool, sc *script, placement string, rng *
 // list returns the interleavings to run: those that the script lists, or else a sample.
 func (s *script) list(rng *rand.Rand, n []int, most int) [][]int {
 	if len(s.orders) == 0 {
-		return orders(rng, n, most)
+		return interleavings(rng, n, most)
 	}
 	var out [][]int
 	for _, names := range s.orders {

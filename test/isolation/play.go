@@ -52,9 +52,9 @@ func (s transcript) formatUpTo(names []session, last int) string {
 // waiting reports whether a session is waiting for a lock.
 type waiting func(ctx context.Context, c *conn) (bool, error)
 
-// play runs the steps in the given order on PostgreSQL, which can report the blocked sessions. The
+// playOnPostgres runs the steps in the given order on PostgreSQL, which can report the blocked sessions. The
 // steps of a blocked session are postponed until it is unblocked.
-func play(ctx context.Context, conns []*conn, sc *script, order []int, waits waiting) (transcript, error) {
+func playOnPostgres(ctx context.Context, conns []*conn, sc *script, order []int, waits waiting) (transcript, error) {
 	var st transcript
 	next := make([]int, len(conns))
 	queue := append([]int(nil), order...)
@@ -109,10 +109,10 @@ func play(ctx context.Context, conns []*conn, sc *script, order []int, waits wai
 	return st, nil
 }
 
-func anyBusy(conns []*conn) bool { return busy(conns) > 0 }
+func anyBusy(conns []*conn) bool { return countBusy(conns) > 0 }
 
-// busy counts the sessions whose step is still running.
-func busy(conns []*conn) (n int) {
+// countBusy counts the sessions whose step is still running.
+func countBusy(conns []*conn) (n int) {
 	for _, c := range conns {
 		if c.busy {
 			n++
@@ -178,13 +178,13 @@ func awaitQuiescence(ctx context.Context, conns []*conn, until int, some bool, w
 	}
 }
 
-// replay runs the steps of a transcript on NodeDB and returns the first difference, or "" if there
+// replayOnNodeDB runs the steps of a transcript on NodeDB and returns the first difference, or "" if there
 // is none. stopped reports that the comparison ended early because the servers may legitimately
 // diverge: they may choose different deadlock victims or wake waiters in a different order.
-func replay(ctx context.Context, conns []*conn, sc *script, want transcript) (difference string, stopped bool) {
+func replayOnNodeDB(ctx context.Context, conns []*conn, sc *script, want transcript) (difference string, stopped bool) {
 	var got transcript
 	for n, m := range want {
-		before := busy(conns)
+		before := countBusy(conns)
 		conns[m.session].start(ctx, m.sql, m.step)
 		g := move{session: m.session, step: m.step, sql: m.sql}
 		expect := map[int]answer{}
@@ -208,7 +208,7 @@ func replay(ctx context.Context, conns []*conn, sc *script, want transcript) (di
 					return fail("a deadlock is not found"), false
 				}
 				g.ended = append(g.ended, e)
-				if p, ok := expect[e.session]; e.answer.code != "40P01" && ok && p.same(e.answer) {
+				if p, ok := expect[e.session]; e.answer.code != "40P01" && ok && p.sameAs(e.answer) {
 					delete(expect, e.session) // unblocked by the victim's abort
 				} else if e.answer.code != "40P01" {
 					queued = true // NodeDB chose a different victim
@@ -236,7 +236,7 @@ func replay(ctx context.Context, conns []*conn, sc *script, want transcript) (di
 			if !ok {
 				return fail("session %s does not wait", sc.sessions[e.session].name), false
 			}
-			if !w.same(e.answer) {
+			if !w.sameAs(e.answer) {
 				return fail("session %s: got %s, want %s", sc.sessions[e.session].name, e.answer, w), false
 			}
 			delete(expect, e.session)

@@ -57,7 +57,7 @@ func (p *pool) one(ctx context.Context) (*conn, error) {
 func (p *pool) giveBack(t *testing.T, c *conn) {
 	ctx := context.Background()
 	if !t.Failed() {
-		if err := c.all(ctx, []string{"DISCARD ALL"}); err != nil {
+		if err := c.runAll(ctx, []string{"DISCARD ALL"}); err != nil {
 			t.Error(err)
 		}
 	}

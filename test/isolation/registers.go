@@ -56,8 +56,8 @@ var registerModel = porcupine.Model{
 	},
 }
 
-func (*registers) name() string        { return "registers" }
-func (*registers) flaw() faultInjector { return faultInjector{stale: true} }
+func (*registers) name() string                   { return "registers" }
+func (*registers) detectableFault() faultInjector { return faultInjector{stale: true} }
 
 func (*registers) setup() []string {
 	return []string{
@@ -74,33 +74,33 @@ func (r *registers) clients() (fs []func(context.Context, *client) error) {
 			var got rows
 			var n int64
 			var err error
-			call := tick()
+			call := nanosSinceEpoch()
 			switch c.rng.IntN(4) {
 			case 0:
 				in.kind, in.new = 'w', r.next.Add(1)
-				_, n, err = c.do(ctx, "UPDATE registers SET v = $1 WHERE id = $2", in.new, in.key)
+				_, n, err = c.execStatement(ctx, "UPDATE registers SET v = $1 WHERE id = $2", in.new, in.key)
 				if err == nil && n != 1 {
 					return fmt.Errorf("a write met %d rows", n)
 				}
 			case 1:
 				in.kind, in.old, in.new = 'c', last[in.key], r.next.Add(1)
-				_, n, err = c.do(ctx, "UPDATE registers SET v = $1 WHERE id = $2 AND v = $3", in.new, in.key, in.old)
+				_, n, err = c.execStatement(ctx, "UPDATE registers SET v = $1 WHERE id = $2 AND v = $3", in.new, in.key, in.old)
 			default:
 				in.kind = 'r'
-				got, _, err = c.do(ctx, "SELECT v FROM registers WHERE id = $1", in.key)
+				got, _, err = c.execStatement(ctx, "SELECT v FROM registers WHERE id = $1", in.key)
 				if err == nil && len(got) != 1 {
 					return fmt.Errorf("a read met %d rows", len(got))
 				}
 			}
 			out := registerOut{known: true, set: n == 1}
-			end := tick()
+			end := nanosSinceEpoch()
 			switch {
 			case errors.Is(err, errUnknown) && in.kind != 'r':
 				out.known, end = false, math.MaxInt64 // the write may take effect at any time, or never
 			case err != nil:
 				return err
 			case in.kind == 'r':
-				out.value = got.num(0, 0)
+				out.value = got.intAt(0, 0)
 				last[in.key] = out.value
 			}
 			r.mu.Lock()

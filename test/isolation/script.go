@@ -56,8 +56,8 @@ type step struct {
 	ends bool // the step finishes on its own, through a timeout
 }
 
-// replace returns a copy of s in which each placeholder ":"+old is replaced by new.
-func (s *script) replace(old, new string) *script {
+// replacePlaceholder returns a copy of s in which each placeholder ":"+old is replaced by new.
+func (s *script) replacePlaceholder(old, new string) *script {
 	c := *s
 	sub := func(in []string) []string {
 		out := make([]string, len(in))
@@ -98,7 +98,7 @@ func parseFile(path string) ([]*script, error) {
 			var next []*script
 			for _, m := range made {
 				for _, alt := range strings.Split(w[1], "|") {
-					c := m.replace(w[0], strings.TrimSpace(alt))
+					c := m.replacePlaceholder(w[0], strings.TrimSpace(alt))
 					c.name += "/" + strings.TrimSpace(alt)
 					next = append(next, c)
 				}

@@ -18,22 +18,22 @@ type sessions struct {
 	acked map[int64]bool // for each row with a known outcome, whether it must exist
 }
 
-func (*sessions) name() string        { return "sessions" }
-func (*sessions) flaw() faultInjector { return faultInjector{lose: true} }
-func (*sessions) setup() []string     { return []string{"CREATE TABLE sessions (id bigint PRIMARY KEY)"} }
+func (*sessions) name() string                   { return "sessions" }
+func (*sessions) detectableFault() faultInjector { return faultInjector{lose: true} }
+func (*sessions) setup() []string                { return []string{"CREATE TABLE sessions (id bigint PRIMARY KEY)"} }
 
-// insert inserts a row with a new ID.
-func (w *sessions) insert(ctx context.Context, c *client, sql string) (int64, error) {
+// insertRow inserts a row with a new ID.
+func (w *sessions) insertRow(ctx context.Context, c *client, sql string) (int64, error) {
 	w.mu.Lock()
 	w.next++
 	id := w.next
 	w.mu.Unlock()
-	_, _, err := c.do(ctx, strings.Replace(sql, "$1", fmt.Sprint(id), 1))
+	_, _, err := c.execStatement(ctx, strings.Replace(sql, "$1", fmt.Sprint(id), 1))
 	return id, err
 }
 
-// note records the outcome of inserting the given rows.
-func (w *sessions) note(err error, ids ...int64) {
+// recordOutcome records the outcome of inserting the given rows.
+func (w *sessions) recordOutcome(err error, ids ...int64) {
 	if errors.Is(err, errUnknown) {
 		return
 	}
@@ -53,30 +53,30 @@ var errUndone = fmt.Errorf("%w on purpose", errAborted)
 func (w *sessions) clients() (fs []func(context.Context, *client) error) {
 	const insert = "INSERT INTO sessions VALUES ($1)"
 	single := func(ctx context.Context, c *client) error {
-		id, err := w.insert(ctx, c, insert)
-		w.note(err, id)
+		id, err := w.insertRow(ctx, c, insert)
+		w.recordOutcome(err, id)
 		return err
 	}
 	block := func(inside func(ctx context.Context, c *client) error) func(context.Context, *client) error {
 		return func(ctx context.Context, c *client) error {
 			var ids []int64
-			err := c.tx(ctx, "READ COMMITTED", func() error {
+			err := c.inTransaction(ctx, "READ COMMITTED", func() error {
 				for range 1 + c.rng.IntN(3) {
-					id, err := w.insert(ctx, c, insert)
+					id, err := w.insertRow(ctx, c, insert)
 					if ids = append(ids, id); err != nil {
 						return err
 					}
 				}
 				return inside(ctx, c)
 			})
-			w.note(err, ids...)
+			w.recordOutcome(err, ids...)
 			return err
 		}
 	}
 	does := func(end error, sql ...string) func(context.Context, *client) error {
 		return func(ctx context.Context, c *client) error {
 			for _, s := range sql {
-				if _, _, err := c.do(ctx, s); err != nil {
+				if _, _, err := c.execStatement(ctx, s); err != nil {
 					return err
 				}
 			}
@@ -90,7 +90,7 @@ func (w *sessions) clients() (fs []func(context.Context, *client) error) {
 		block(does(nil, "DECLARE c CURSOR FOR SELECT id FROM sessions", "FETCH 1 FROM c")),
 		block(does(errUndone, "DECLARE c CURSOR FOR SELECT id FROM sessions FOR UPDATE", "FETCH 1 FROM c")),
 		block(func(ctx context.Context, c *client) error { // a block that fails with an error
-			if _, _, err := c.do(ctx, "SELECT 1 / (id - id) FROM sessions LIMIT 1"); err == nil || errors.Is(err, errAborted) || errors.Is(err, errUnknown) {
+			if _, _, err := c.execStatement(ctx, "SELECT 1 / (id - id) FROM sessions LIMIT 1"); err == nil || errors.Is(err, errAborted) || errors.Is(err, errUnknown) {
 				return err
 			}
 			return errUndone
@@ -99,12 +99,12 @@ func (w *sessions) clients() (fs []func(context.Context, *client) error) {
 			// First drop any prepared statement left by an earlier operation, for example because a
 			// fault interrupted its DEALLOCATE.
 			for _, sql := range []string{"DEALLOCATE ALL", "PREPARE p AS INSERT INTO sessions VALUES ($1)"} {
-				if _, _, err := c.do(ctx, sql); err != nil {
+				if _, _, err := c.execStatement(ctx, sql); err != nil {
 					return err
 				}
 			}
-			id, err := w.insert(ctx, c, "EXECUTE p ($1)")
-			w.note(err, id)
+			id, err := w.insertRow(ctx, c, "EXECUTE p ($1)")
+			w.recordOutcome(err, id)
 			return err
 		},
 	}
@@ -115,13 +115,13 @@ func (w *sessions) clients() (fs []func(context.Context, *client) error) {
 }
 
 func (w *sessions) check(ctx context.Context, c *client) error {
-	got, _, err := c.do(ctx, "SELECT id FROM sessions")
+	got, _, err := c.execStatement(ctx, "SELECT id FROM sessions")
 	if err != nil {
 		return err
 	}
 	there := map[int64]bool{}
 	for i := range got {
-		there[got.num(i, 0)] = true
+		there[got.intAt(i, 0)] = true
 	}
 	lost, undone := 0, 0
 	for id, acked := range w.acked {

@@ -31,15 +31,15 @@ func (s *skew) name() string {
 	return "skew"
 }
 
-func (*skew) flaw() faultInjector { return faultInjector{weak: true} }
+func (*skew) detectableFault() faultInjector { return faultInjector{weak: true} }
 
-func (s *skew) sql(text string) string { return strings.ReplaceAll(text, ":t", s.name()) }
+func (s *skew) withTableName(text string) string { return strings.ReplaceAll(text, ":t", s.name()) }
 
 func (s *skew) setup() []string {
 	return []string{
-		s.sql("CREATE TABLE :t (id int8 PRIMARY KEY, grp int, n int, saw int8)"),
-		s.sql("CREATE INDEX ON :t (grp)"),
-		s.sql(fmt.Sprintf("INSERT INTO :t SELECT i, i / %d, 0 FROM generate_series(0, %d) i", skewClients, skewGroups*skewClients-1)),
+		s.withTableName("CREATE TABLE :t (id int8 PRIMARY KEY, grp int, n int, saw int8)"),
+		s.withTableName("CREATE INDEX ON :t (grp)"),
+		s.withTableName(fmt.Sprintf("INSERT INTO :t SELECT i, i / %d, 0 FROM generate_series(0, %d) i", skewClients, skewGroups*skewClients-1)),
 	}
 }
 
@@ -47,11 +47,11 @@ func (s *skew) clients() (fs []func(context.Context, *client) error) {
 	for own := range int64(skewClients) {
 		fs = append(fs, func(ctx context.Context, c *client) error {
 			group := c.rng.Int64N(skewGroups)
-			got, err := s.add(ctx, c, group, own)
+			got, err := s.incrementGroup(ctx, c, group, own)
 			if err != nil {
 				return err
 			}
-			read := [2]int64{group, got.num(0, 0)}
+			read := [2]int64{group, got.intAt(0, 0)}
 			s.mu.Lock()
 			defer s.mu.Unlock()
 			if s.sums[read] {
@@ -67,11 +67,11 @@ func (s *skew) clients() (fs []func(context.Context, *client) error) {
 	return fs
 }
 
-// add adds one to a group and returns the previous sum.
-func (s *skew) add(ctx context.Context, c *client, group, own int64) (sum rows, err error) {
+// incrementGroup adds one to a group and returns the previous sum.
+func (s *skew) incrementGroup(ctx context.Context, c *client, group, own int64) (sum rows, err error) {
 	do := func(text string, args ...any) (got rows) {
 		if err == nil {
-			got, _, err = c.do(ctx, s.sql(text), args...)
+			got, _, err = c.execStatement(ctx, s.withTableName(text), args...)
 		}
 		return got
 	}
@@ -87,15 +87,15 @@ func (s *skew) add(ctx context.Context, c *client, group, own int64) (sum rows, 
 	phantom := group > 0 && c.rng.IntN(2) == 0
 	if phantom && level == "SERIALIZABLE" && c.rng.IntN(2) == 0 {
 		do("SET default_transaction_isolation = serializable")
-		sum = do("INSERT INTO :t SELECT $2::int8, $1::int, 1, sum(n) FROM :t WHERE "+where+" RETURNING saw", group, -tick())
+		sum = do("INSERT INTO :t SELECT $2::int8, $1::int, 1, sum(n) FROM :t WHERE "+where+" RETURNING saw", group, -nanosSinceEpoch())
 		return sum, err
 	}
-	err = c.tx(ctx, level, func() error {
+	err = c.inTransaction(ctx, level, func() error {
 		if s.locked && !weak {
 			do([]string{"SELECT pg_advisory_xact_lock(1)", "LOCK TABLE :t IN SHARE ROW EXCLUSIVE MODE"}[group])
 		}
 		if sum = do("SELECT sum(n) FROM :t WHERE "+where, group); phantom {
-			do("INSERT INTO :t VALUES ($1, $2, 1)", -tick(), group)
+			do("INSERT INTO :t VALUES ($1, $2, 1)", -nanosSinceEpoch(), group)
 		} else {
 			do("UPDATE :t SET n = n + 1 WHERE id = $1", group*skewClients+own)
 		}
@@ -105,12 +105,12 @@ func (s *skew) add(ctx context.Context, c *client, group, own int64) (sum rows, 
 }
 
 func (s *skew) check(ctx context.Context, c *client) error {
-	got, _, err := c.do(ctx, s.sql("SELECT sum(n) FROM :t GROUP BY grp ORDER BY grp"))
+	got, _, err := c.execStatement(ctx, s.withTableName("SELECT sum(n) FROM :t GROUP BY grp ORDER BY grp"))
 	if err != nil {
 		return err
 	}
 	for read := range s.sums {
-		if sum := got.num(int(read[0]), 0); sum <= read[1] {
+		if sum := got.intAt(int(read[0]), 0); sum <= read[1] {
 			return fmt.Errorf("the sum of group %d is %d, though one was added to %d", read[0], sum, read[1])
 		}
 	}

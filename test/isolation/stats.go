@@ -38,16 +38,16 @@ func (f *clientStats) updateGap() {
 	f.last = now
 }
 
-// measure starts a new measurement of the longest gap.
-func (f *clientStats) measure() {
+// startMeasurement starts a new measurement of the longest gap.
+func (f *clientStats) startMeasurement() {
 	f.mu.Lock()
 	defer f.mu.Unlock()
 	f.gap, f.last = 0, time.Now()
 }
 
-// measured returns the number of successful operations so far, and the longest time without one
+// readMeasurement returns the number of successful operations so far, and the longest time without one
 // since measure was called.
-func (f *clientStats) measured() (pieces int, gap time.Duration) {
+func (f *clientStats) readMeasurement() (pieces int, gap time.Duration) {
 	f.mu.Lock()
 	defer f.mu.Unlock()
 	return f.pieces, max(f.gap, time.Since(f.last))

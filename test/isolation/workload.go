@@ -23,8 +23,8 @@ type workload interface {
 	clients() []func(ctx context.Context, c *client) error
 	// check verifies the history. c is a session on the now idle server.
 	check(ctx context.Context, c *client) error
-	// flaw returns an error to inject, which the checker must detect.
-	flaw() faultInjector
+	// detectableFault returns an error to inject, which the checker must detect.
+	detectableFault() faultInjector
 }
 
 // history runs workloads concurrently and collects the first failure of each.
@@ -40,7 +40,7 @@ type history struct {
 	failed map[string]error
 }
 
-func (h *history) fail(w workload, err error) {
+func (h *history) recordFailure(w workload, err error) {
 	h.mu.Lock()
 	defer h.mu.Unlock()
 	if h.failed == nil {
@@ -57,7 +57,7 @@ func (h *history) setup(ctx context.Context) error {
 	defer c.close()
 	for _, w := range h.works {
 		for _, sql := range w.setup() {
-			if _, _, err := c.do(ctx, sql); err != nil {
+			if _, _, err := c.execStatement(ctx, sql); err != nil {
 				return fmt.Errorf("%s: %s: %w", w.name(), sql, err)
 			}
 		}
@@ -71,7 +71,7 @@ func (h *history) run(ctx context.Context, seed uint64) {
 	for _, w := range h.works {
 		var p *faultInjector
 		if h.plant {
-			flaw := w.flaw()
+			flaw := w.detectableFault()
 			p = &flaw
 		}
 		for _, f := range w.clients() {
@@ -84,7 +84,7 @@ func (h *history) run(ctx context.Context, seed uint64) {
 					case err == nil:
 						h.stats.recordSuccess()
 					case ctx.Err() == nil && !errors.Is(err, errAborted) && !errors.Is(err, errUnknown):
-						h.fail(w, err)
+						h.recordFailure(w, err)
 						return
 					}
 					h.done.Add(1)
@@ -125,7 +125,7 @@ func (h *history) check(ctx context.Context) map[string]error {
 	defer c.close()
 	for _, w := range h.works {
 		if err := runOperation(ctx, c, w.check); err != nil {
-			h.fail(w, err)
+			h.recordFailure(w, err)
 		}
 	}
 	return h.failed
@@ -134,5 +134,5 @@ func (h *history) check(ctx context.Context) map[string]error {
 // epoch is the origin of the history clock.
 var epoch = time.Now()
 
-// tick returns the time since epoch in nanoseconds.
-func tick() int64 { return int64(time.Since(epoch)) }
+// nanosSinceEpoch returns the time since epoch in nanoseconds.
+func nanosSinceEpoch() int64 { return int64(time.Since(epoch)) }
