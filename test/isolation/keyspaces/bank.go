@@ -24,7 +24,7 @@ func (t outcomeCounts) checkCount(n int64) error {
 	return nil
 }
 
-func balanced(amounts []int64) error {
+func checkBalance(amounts []int64) error {
 	sum := int64(0)
 	for _, a := range amounts {
 		sum += a
@@ -35,18 +35,18 @@ func balanced(amounts []int64) error {
 	return nil
 }
 
-func account(i int) string { return fmt.Sprint("account:", i) }
-func teller(i int) string  { return fmt.Sprint("teller:", i) }
+func accountKey(i int) string { return fmt.Sprint("account:", i) }
+func tellerKey(i int) string  { return fmt.Sprint("teller:", i) }
 
 func (*bank) setup(*client) error { return nil }
 
 func (b *bank) clients() []operation {
-	pieces := []operation{func(_ context.Context, c *client) error { return audit(c) }}
+	pieces := []operation{func(_ context.Context, c *client) error { return auditAccounts(c) }}
 	for i := range tellers {
 		pieces = append(pieces, func(_ context.Context, c *client) error {
 			amount := 1 + c.rng.IntN(100)
-			r := c.exec(command("DECRBY", account(c.rng.IntN(accounts)), amount),
-				command("INCRBY", account(c.rng.IntN(accounts)), amount), command("INCR", teller(i)))
+			r := c.execMulti(formatCommand("DECRBY", accountKey(c.rng.IntN(accounts)), amount),
+				formatCommand("INCRBY", accountKey(c.rng.IntN(accounts)), amount), formatCommand("INCR", tellerKey(i)))
 			if r.null {
 				return fmt.Errorf("an EXEC without WATCH was answered with null")
 			}
@@ -57,23 +57,23 @@ func (b *bank) clients() []operation {
 	return pieces
 }
 
-// audit reads all accounts atomically. That requires MULTI, because a plain MGET reads each shard
+// auditAccounts reads all accounts atomically. That requires MULTI, because a plain MGET reads each shard
 // separately.
-func audit(c *client) error {
+func auditAccounts(c *client) error {
 	all := []string{"MGET"}
 	for i := range accounts {
-		all = append(all, account(i))
+		all = append(all, accountKey(i))
 	}
-	r := c.exec(all)
+	r := c.execMulti(all)
 	if r.err != nil {
 		return r.err
 	}
-	return balanced(r.items[0].numbers())
+	return checkBalance(r.items[0].numbers())
 }
 
 func (b *bank) check(c *client) error {
 	for i, t := range b.transfers {
-		r := c.do("GET", teller(i))
+		r := c.do("GET", tellerKey(i))
 		if r.err != nil {
 			return r.err
 		}
@@ -81,5 +81,5 @@ func (b *bank) check(c *client) error {
 			return err
 		}
 	}
-	return audit(c)
+	return auditAccounts(c)
 }

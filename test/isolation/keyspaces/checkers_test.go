@@ -20,7 +20,7 @@ func checkSequential(as ...access) error {
 		}
 		ops = append(ops, op)
 	}
-	return linearizable(ops)
+	return checkLinearizable(ops)
 }
 
 // Each checker accepts valid histories and detects injected anomalies.
@@ -61,8 +61,8 @@ func TestJudgesFindFlaws(t *testing.T) {
 		"expired, back":   {(&life{ends: now, expired: true}).checkRead(true, now), "back"},
 		"never expired":   {(&life{ends: now}).checkRead(true, now.Add(time.Hour)), "after its end"},
 
-		"a bank":            {balanced(ns{5, -5}), ""},
-		"half a transfer":   {balanced(ns{5, 0}), "in all"},
+		"a bank":            {checkBalance(ns{5, -5}), ""},
+		"half a transfer":   {checkBalance(ns{5, 0}), "in all"},
 		"unknown transfers": {outcomeCounts{done: 3, unknown: 2}.checkCount(4), ""},
 		"a lost transfer":   {outcomeCounts{done: 3, unknown: 2}.checkCount(2), "acknowledged"},
 		"a refused one":     {outcomeCounts{done: 3, refused: 2}.checkCount(4), "acknowledged"},

@@ -79,7 +79,7 @@ func (c *client) close() {
 func (c *client) connect() (err error) {
 	if c.conn == nil {
 		c.addrIndex++
-		c.conn, err = redisdiff.Dial(c.h.addrs[c.addrIndex%len(c.h.addrs)], command("AUTH", c.h.password), command("SELECT", c.space))
+		c.conn, err = redisdiff.Dial(c.h.addrs[c.addrIndex%len(c.h.addrs)], formatCommand("AUTH", c.h.password), formatCommand("SELECT", c.space))
 		if err != nil {
 			return fmt.Errorf("%w: %v", errRefused, err)
 		}
@@ -87,7 +87,7 @@ func (c *client) connect() (err error) {
 	return nil
 }
 
-func command(args ...any) (words []string) {
+func formatCommand(args ...any) (words []string) {
 	for _, a := range args {
 		words = append(words, fmt.Sprint(a))
 	}
@@ -95,30 +95,30 @@ func command(args ...any) (words []string) {
 }
 
 // do sends one command.
-func (c *client) do(args ...any) reply { return c.send(command(args...)) }
+func (c *client) do(args ...any) reply { return c.send(formatCommand(args...)) }
 
-// exec sends commands between MULTI and EXEC, and returns the reply to EXEC.
-func (c *client) exec(commands ...[]string) reply {
+// execMulti sends commands between MULTI and EXEC, and returns the reply to EXEC.
+func (c *client) execMulti(commands ...[]string) reply {
 	return c.send(append(append([][]string{{"MULTI"}}, commands...), []string{"EXEC"})...)
 }
 
 // send sends commands and returns the reply to the last one.
 func (c *client) send(commands ...[]string) reply {
 	for deadline := time.Now().Add(progressTimeout); ; time.Sleep(pollInterval) {
-		r := c.pipeline(commands...)[len(commands)-1]
+		r := c.sendPipeline(commands...)[len(commands)-1]
 		if !c.retries || !errors.Is(r.err, errRefused) || time.Now().After(deadline) {
 			return r
 		}
 	}
 }
 
-// pipeline sends commands in one pipeline and returns a reply for each.
-func (c *client) pipeline(commands ...[]string) []reply {
+// sendPipeline sends commands in one pipeline and returns a reply for each.
+func (c *client) sendPipeline(commands ...[]string) []reply {
 	var raw []byte
 	err := c.connect()
 	if err == nil {
 		if raw, err = c.conn.Do(false, commands); err != nil {
-			err = c.broken(err)
+			err = c.closeBroken(err)
 		}
 	}
 	replies := make([]reply, len(commands))
@@ -126,35 +126,35 @@ func (c *client) pipeline(commands ...[]string) []reply {
 		if len(raw) == 0 {
 			replies[i].err = err
 		} else {
-			replies[i], raw = c.parse(raw)
+			replies[i], raw = c.parseReply(raw)
 		}
 	}
 	return replies
 }
 
-// broken closes a failed connection and returns the error for its outstanding commands.
-func (c *client) broken(err error) error {
+// closeBroken closes a failed connection and returns the error for its outstanding commands.
+func (c *client) closeBroken(err error) error {
 	c.close()
 	if errors.Is(err, os.ErrDeadlineExceeded) {
 		return fmt.Errorf("no answer: %w", err)
 	}
-	c.h.note("the connection broke")
+	c.h.countError("the connection broke")
 	return fmt.Errorf("%w: %v", errUnknown, err)
 }
 
-// parse parses the first reply in b, which must contain only complete replies.
-func (c *client) parse(b []byte) (r reply, rest []byte) {
+// parseReply parses the first reply in b, which must contain only complete replies.
+func (c *client) parseReply(b []byte) (r reply, rest []byte) {
 	t, rest, err := resp.Next(b)
 	r = reply{null: t.Kind == '_', text: string(t.Text), err: err}
 	for i := int64(0); t.Nests() && i < t.N; i++ {
 		var item reply
-		if item, rest = c.parse(rest); item.err != nil {
+		if item, rest = c.parseReply(rest); item.err != nil {
 			r.err = fmt.Errorf("an error among replies: %s", item.text)
 		}
 		r.items = append(r.items, item)
 	}
 	if t.Kind == '-' {
-		c.h.note(r.text)
+		c.h.countError(r.text)
 		switch word, _, _ := strings.Cut(r.text, " "); word {
 		case "UNKNOWN":
 			r.err = fmt.Errorf("%w: %s", errUnknown, r.text)

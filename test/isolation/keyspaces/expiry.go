@@ -38,9 +38,9 @@ func (l *life) checkRead(there bool, at time.Time) error {
 }
 
 func (*expiry) setup(*client) error    { return nil }
-func (e *expiry) clients() []operation { return []operation{e.piece} }
+func (e *expiry) clients() []operation { return []operation{e.runOperation} }
 
-func (e *expiry) piece(_ context.Context, c *client) error {
+func (e *expiry) runOperation(_ context.Context, c *client) error {
 	const watched = 100
 	if len(e.lives) == watched {
 		if i := c.rng.IntN(watched); e.lives[i].expired {

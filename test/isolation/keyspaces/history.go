@@ -78,15 +78,15 @@ func New(password string, addrs ...string) (*History, error) {
 		{name: "messages", space: plain, workload: &messages{}},
 		{name: "spread messages", space: spread, workload: &messages{}},
 	}}
-	return h, h.each(workload.setup)
+	return h, h.forEachWorkload(workload.setup)
 }
 
-func (h *History) client(w *work, seed uint64) *client {
+func (h *History) newClient(w *work, seed uint64) *client {
 	return &client{h: h, space: w.space, addrIndex: int(seed % uint64(len(h.addrs))), rng: rand.New(rand.NewPCG(seed, 7))}
 }
 
-// each calls f for every workload, with a client that retries rejected commands.
-func (h *History) each(f func(workload, *client) error) error {
+// forEachWorkload calls f for every workload, with a client that retries rejected commands.
+func (h *History) forEachWorkload(f func(workload, *client) error) error {
 	// Check messages first, because subscribers time out after a minute without a message and the
 	// other checks may take longer.
 	var first, others []*work
@@ -99,7 +99,7 @@ func (h *History) each(f func(workload, *client) error) error {
 	}
 	var all []error
 	for _, w := range slices.Concat(first, others) {
-		c := h.client(w, 0)
+		c := h.newClient(w, 0)
 		c.retries = true
 		if err := f(w.workload, c); err != nil {
 			all = append(all, fmt.Errorf("%s: %w", w.name, err))
@@ -116,8 +116,8 @@ func (h *History) Start(seed uint64) (stop func()) {
 	for _, w := range h.works {
 		for _, f := range w.clients() {
 			seed++
-			c := h.client(w, seed)
-			wg.Go(func() { h.work(ctx, w, c, f) })
+			c := h.newClient(w, seed)
+			wg.Go(func() { h.runClient(ctx, w, c, f) })
 		}
 	}
 	return func() {
@@ -126,7 +126,7 @@ func (h *History) Start(seed uint64) (stop func()) {
 	}
 }
 
-func (h *History) work(ctx context.Context, w *work, c *client, f operation) {
+func (h *History) runClient(ctx context.Context, w *work, c *client, f operation) {
 	defer c.close()
 	for ctx.Err() == nil {
 		switch err := f(ctx, c); {
@@ -158,7 +158,7 @@ func (h *History) Progress(n int64) error {
 	deadline := time.Now().Add(progressTimeout)
 	for i, w := range h.works {
 		for w.pieces.Load() < before[i]+n {
-			if err := h.seen(); err != nil {
+			if err := h.observedViolations(); err != nil {
 				return err
 			}
 			if time.Now().After(deadline) {
@@ -170,16 +170,18 @@ func (h *History) Progress(n int64) error {
 	return nil
 }
 
-func (h *History) seen() error {
+func (h *History) observedViolations() error {
 	h.mu.Lock()
 	defer h.mu.Unlock()
 	return errors.Join(h.wrong...)
 }
 
 // Check verifies the history. Call it after the clients have stopped and all faults are healed.
-func (h *History) Check() error { return errors.Join(h.seen(), h.each(workload.check)) }
+func (h *History) Check() error {
+	return errors.Join(h.observedViolations(), h.forEachWorkload(workload.check))
+}
 
-func (h *History) note(told string) {
+func (h *History) countError(told string) {
 	h.mu.Lock()
 	defer h.mu.Unlock()
 	h.errors[told[:min(len(told), 90)]]++

@@ -62,8 +62,8 @@ func (m *messages) clients() []operation {
 
 func (m *messages) publish(c *client) error {
 	var err error
-	if publish := command("PUBLISH", c.space, m.begun.Add(1)); c.space == spread { // publish from a random shard
-		err = c.exec(command("INCR", fmt.Sprint("published:", c.rng.IntN(8))), publish).err
+	if publish := formatCommand("PUBLISH", c.space, m.begun.Add(1)); c.space == spread { // publish from a random shard
+		err = c.execMulti(formatCommand("INCR", fmt.Sprint("published:", c.rng.IntN(8))), publish).err
 	} else {
 		err = c.send(publish).err
 	}
@@ -92,7 +92,7 @@ func (m *messages) subscribe(ctx context.Context, c *client) error {
 				s.deaf = errors.Is(err, os.ErrDeadlineExceeded)
 				return
 			}
-			if r, _ := c.parse(raw); len(r.items) == 3 {
+			if r, _ := c.parseReply(raw); len(r.items) == 3 {
 				n := r.items[2].number()
 				if s.heard = append(s.heard, n); n == m.last.Load() {
 					return
@@ -102,7 +102,7 @@ func (m *messages) subscribe(ctx context.Context, c *client) error {
 	}()
 	select {
 	case <-s.ended:
-		c.h.note("a subscriber was disconnected")
+		c.h.countError("a subscriber was disconnected")
 		time.Sleep(pollInterval)
 	case <-ctx.Done():
 	}

@@ -70,12 +70,12 @@ func (o *objects) setup(*client) error {
 	return nil
 }
 
-func (o *objects) clients() []operation { return []operation{o.piece} }
+func (o *objects) clients() []operation { return []operation{o.runOperation} }
 
-func (o *objects) piece(_ context.Context, c *client) (err error) {
+func (o *objects) runOperation(_ context.Context, c *client) (err error) {
 	const step, fewest, most = 10, 60, 300
 	if c.rng.IntN(4) == 0 {
-		return o.read(c, c.rng.IntN(len(kinds)))
+		return o.readObject(c, c.rng.IntN(len(kinds)))
 	}
 	if has := o.next - o.first; has <= fewest || has >= most {
 		o.falling = has >= most
@@ -94,7 +94,7 @@ func (o *objects) piece(_ context.Context, c *client) (err error) {
 		args = strings.NewReplacer("N", strconv.Itoa(*at+i/len(kinds)), "V", longValue).Replace(args)
 		commands = append(commands, strings.Fields(name+" "+args))
 	}
-	for i, r := range c.pipeline(commands...) {
+	for i, r := range c.sendPipeline(commands...) {
 		note(o.members[i%len(kinds)], *at+i/len(kinds), outcomeOf(r.err))
 		err = cmp.Or(err, r.err)
 	}
@@ -102,7 +102,7 @@ func (o *objects) piece(_ context.Context, c *client) (err error) {
 	return err
 }
 
-func (o *objects) read(c *client, kind int) error {
+func (o *objects) readObject(c *client, kind int) error {
 	r := c.send(strings.Fields(kinds[kind].read))
 	var got []int
 	for _, item := range r.items {
@@ -120,7 +120,7 @@ func (o *objects) read(c *client, kind int) error {
 
 func (o *objects) check(c *client) (err error) {
 	for kind := range kinds {
-		err = cmp.Or(err, o.read(c, kind))
+		err = cmp.Or(err, o.readObject(c, kind))
 	}
 	return err
 }

@@ -23,11 +23,11 @@ type queue struct {
 // queueImpl is one implementation of a queue with Redis commands.
 type queueImpl interface {
 	setup(c *client) error
-	add(job int64) []string
-	// take consumes a few jobs, or waits briefly for some.
-	take(c *client, l *ledger, consumer int) error
-	// rest returns the unfinished jobs.
-	rest(c *client) ([]int64, error)
+	addJobCommand(job int64) []string
+	// consumeJobs consumes a few jobs, or waits briefly for some.
+	consumeJobs(c *client, l *ledger, consumer int) error
+	// remainingJobs returns the unfinished jobs.
+	remainingJobs(c *client) ([]int64, error)
 }
 
 // ledger records what the clients of a queue know.
@@ -89,7 +89,7 @@ func (q *queue) setup(c *client) error { return q.way.setup(c) }
 func (q *queue) clients() []operation {
 	pieces := []operation{q.produce}
 	for i := range consumers {
-		pieces = append(pieces, func(_ context.Context, c *client) error { return q.way.take(c, &q.ledger, i) })
+		pieces = append(pieces, func(_ context.Context, c *client) error { return q.way.consumeJobs(c, &q.ledger, i) })
 	}
 	return pieces
 }
@@ -113,9 +113,9 @@ func (q *queue) produce(_ context.Context, c *client) (err error) {
 	}
 	var commands [][]string
 	for i := range n {
-		commands = append(commands, q.way.add(int64(first+i)))
+		commands = append(commands, q.way.addJobCommand(int64(first+i)))
 	}
-	replies := c.pipeline(commands...)
+	replies := c.sendPipeline(commands...)
 	q.mu.Lock()
 	defer q.mu.Unlock()
 	for _, r := range replies {
@@ -125,14 +125,14 @@ func (q *queue) produce(_ context.Context, c *client) (err error) {
 }
 
 func (q *queue) check(c *client) error {
-	rest, err := q.way.rest(c)
+	rest, err := q.way.remainingJobs(c)
 	if err != nil {
 		return err
 	}
 	return q.checkJobs(rest)
 }
 
-func elements(c *client, lists ...string) (jobs []int64, err error) {
+func listJobs(c *client, lists ...string) (jobs []int64, err error) {
 	for _, list := range lists {
 		r := c.do("LRANGE", list, 0, -1)
 		jobs, err = append(jobs, r.numbers()...), cmp.Or(err, r.err)
@@ -143,11 +143,11 @@ func elements(c *client, lists ...string) (jobs []int64, err error) {
 // popped is a queue that uses BRPOP on a list.
 type popped struct{}
 
-func (popped) setup(*client) error             { return nil }
-func (popped) add(job int64) []string          { return command("LPUSH", "popped", job) }
-func (popped) rest(c *client) ([]int64, error) { return elements(c, "popped") }
+func (popped) setup(*client) error                      { return nil }
+func (popped) addJobCommand(job int64) []string         { return formatCommand("LPUSH", "popped", job) }
+func (popped) remainingJobs(c *client) ([]int64, error) { return listJobs(c, "popped") }
 
-func (popped) take(c *client, l *ledger, consumer int) error {
+func (popped) consumeJobs(c *client, l *ledger, consumer int) error {
 	r := c.do("BRPOP", "popped", 0.2)
 	if r.err != nil {
 		l.recordTake(consumer, 0, r.err)
@@ -161,11 +161,11 @@ func (popped) take(c *client, l *ledger, consumer int) error {
 // cannot lose a job.
 type moved struct{}
 
-func (moved) setup(*client) error             { return nil }
-func (moved) add(job int64) []string          { return command("LPUSH", "waiting", job) }
-func (moved) rest(c *client) ([]int64, error) { return elements(c, "waiting", "active") }
+func (moved) setup(*client) error                      { return nil }
+func (moved) addJobCommand(job int64) []string         { return formatCommand("LPUSH", "waiting", job) }
+func (moved) remainingJobs(c *client) ([]int64, error) { return listJobs(c, "waiting", "active") }
 
-func (moved) take(c *client, l *ledger, consumer int) error {
+func (moved) consumeJobs(c *client, l *ledger, consumer int) error {
 	job := c.do("BLMOVE", "waiting", "active", "RIGHT", "LEFT", 0.2)
 	if job.err != nil || job.null {
 		return job.err
@@ -187,10 +187,12 @@ func (*streamed) setup(c *client) error {
 	return c.do("XGROUP", "CREATE", "stream", "group", 0, "MKSTREAM").err
 }
 
-func (*streamed) add(job int64) []string { return command("XADD", "stream", "*", "job", job) }
+func (*streamed) addJobCommand(job int64) []string {
+	return formatCommand("XADD", "stream", "*", "job", job)
+}
 
-// entries returns the IDs and jobs in a reply to XREADGROUP.
-func entries(r reply) (ids []string, jobs []int64) {
+// parseStreamEntries returns the IDs and jobs in a reply to XREADGROUP.
+func parseStreamEntries(r reply) (ids []string, jobs []int64) {
 	for _, stream := range r.items {
 		for _, e := range stream.items[1].items {
 			job := int64(0) // stays 0 for a pending entry that was deleted
@@ -203,12 +205,12 @@ func entries(r reply) (ids []string, jobs []int64) {
 	return ids, jobs
 }
 
-func (s *streamed) take(c *client, l *ledger, consumer int) error {
+func (s *streamed) consumeJobs(c *client, l *ledger, consumer int) error {
 	read := c.do("XREADGROUP", "GROUP", "group", consumer, "COUNT", 3, "BLOCK", 200, "STREAMS", "stream", ">")
 	if read.err != nil {
 		return read.err
 	}
-	ids, jobs := entries(read)
+	ids, jobs := parseStreamEntries(read)
 	finished := &s.finished[consumer]
 	for i, id := range ids {
 		r := c.do("XACK", "stream", "group", id)
@@ -227,10 +229,10 @@ func (s *streamed) take(c *client, l *ledger, consumer int) error {
 	return c.send(append([]string{"XDEL", "stream"}, old...)).err
 }
 
-func (*streamed) rest(c *client) (rest []int64, err error) {
+func (*streamed) remainingJobs(c *client) (rest []int64, err error) {
 	read := func(consumer any, from string) {
 		r := c.do("XREADGROUP", "GROUP", "group", consumer, "STREAMS", "stream", from)
-		_, jobs := entries(r)
+		_, jobs := parseStreamEntries(r)
 		rest, err = append(rest, jobs...), cmp.Or(err, r.err)
 	}
 	for i := range consumers {

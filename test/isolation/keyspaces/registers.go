@@ -64,44 +64,46 @@ func (r *registers) setup(*client) error {
 	return nil
 }
 
-func (r *registers) clients() []operation { return []operation{r.piece, r.piece, r.piece} }
+func (r *registers) clients() []operation {
+	return []operation{r.runOperation, r.runOperation, r.runOperation}
+}
 
-func (r *registers) piece(_ context.Context, c *client) error {
+func (r *registers) runOperation(_ context.Context, c *client) error {
 	n := r.next.Add(1)
 	// Switch to new keys periodically, because the linearizability search needs memory quadratic in
 	// the length of a key's history.
 	key, value := fmt.Sprintf("register:%d:%d", n/10_000, c.rng.IntN(4)), n*1000
 	switch c.rng.IntN(8) {
 	case 0:
-		return r.do(c, key, access{kind: 's', new: value}, "SET", key, value).err
+		return r.execAndRecord(c, key, access{kind: 's', new: value}, "SET", key, value).err
 	case 1:
-		return r.do(c, key, access{kind: 'i'}, "INCR", key).err
+		return r.execAndRecord(c, key, access{kind: 'i'}, "INCR", key).err
 	case 2:
-		return r.do(c, key, access{kind: 'd'}, "GETDEL", key).err
+		return r.execAndRecord(c, key, access{kind: 'd'}, "GETDEL", key).err
 	case 3:
 		old := r.get(c, key).number()
-		return r.do(c, key, access{kind: 'c', old: old, new: value}, "EVAL", compareAndSet, 1, key, old, value).err
+		return r.execAndRecord(c, key, access{kind: 'c', old: old, new: value}, "EVAL", compareAndSet, 1, key, old, value).err
 	case 4:
-		return r.watched(c, key, value)
+		return r.compareAndSetWithWatch(c, key, value)
 	}
 	return r.get(c, key).err
 }
 
 func (r *registers) get(c *client, key string) reply {
-	return r.do(c, key, access{kind: 'g'}, "GET", key)
+	return r.execAndRecord(c, key, access{kind: 'g'}, "GET", key)
 }
 
-func (r *registers) do(c *client, key string, a access, args ...any) reply {
+func (r *registers) execAndRecord(c *client, key string, a access, args ...any) reply {
 	call := time.Since(epoch)
 	got := c.do(args...)
 	a.got = got.number()
-	r.note(key, a, call, got.err)
+	r.recordOperation(key, a, call, got.err)
 	return got
 }
 
-// watched does a compare-and-set with WATCH. An aborted EXEC is not recorded, because it may abort
+// compareAndSetWithWatch does a compare-and-set with WATCH. An aborted EXEC is not recorded, because it may abort
 // spuriously.
-func (r *registers) watched(c *client, key string, value int64) error {
+func (r *registers) compareAndSetWithWatch(c *client, key string, value int64) error {
 	if err := c.do("WATCH", key).err; err != nil {
 		c.close() // otherwise the connection's next EXEC would fail
 		return err
@@ -112,14 +114,14 @@ func (r *registers) watched(c *client, key string, value int64) error {
 		return old.err
 	}
 	call := time.Since(epoch)
-	got := c.exec(command("SET", key, value))
+	got := c.execMulti(formatCommand("SET", key, value))
 	if !got.null {
-		r.note(key, access{kind: 'c', old: old.number(), new: value, got: 1}, call, got.err)
+		r.recordOperation(key, access{kind: 'c', old: old.number(), new: value, got: 1}, call, got.err)
 	}
 	return got.err
 }
 
-func (r *registers) note(key string, a access, call time.Duration, err error) {
+func (r *registers) recordOperation(key string, a access, call time.Duration, err error) {
 	end := time.Since(epoch)
 	switch o := outcomeOf(err); {
 	case o == refused, o == unknown && a.kind == 'g':
@@ -137,16 +139,16 @@ func (r *registers) check(c *client) error {
 		if err := r.get(c, key).err; err != nil {
 			return err
 		}
-		if err := linearizable(r.ops[key]); err != nil {
+		if err := checkLinearizable(r.ops[key]); err != nil {
 			return fmt.Errorf("%s: %w", key, err)
 		}
 	}
 	return nil
 }
 
-// linearizable checks a history, or as long a prefix as it can check in time, because the search
+// checkLinearizable checks a history, or as long a prefix as it can check in time, because the search
 // can take exponential time.
-func linearizable(ops []porcupine.Operation) error {
+func checkLinearizable(ops []porcupine.Operation) error {
 	slices.SortFunc(ops, func(a, b porcupine.Operation) int { return cmp.Compare(a.Call, b.Call) })
 	for n, limit := len(ops), progressTimeout/2; ; n, limit = n/2, limit/2 {
 		switch verdict := porcupine.CheckOperationsTimeout(registerModel, historyPrefix(ops, n), limit); {
