@@ -42,7 +42,7 @@ func (h *history) init() {
 	h.byRequest, h.servedAt, h.renewed = map[int][]int{}, map[int]uint64{}, map[renewal]Time{}
 }
 
-func (h *history) evaluates(request, id int) {
+func (h *history) recordEvaluation(request, id int) {
 	h.byRequest[request] = append(h.byRequest[request], id)
 }
 
@@ -51,27 +51,27 @@ func (h *history) evaluates(request, id int) {
 func (h *history) recordVersion(m *Model, shard int, s *state, key string, ts uint64, val []int) {
 	chain := h.keys[key]
 	if len(val) != len(chain)+1 {
-		m.violate("%s at %d: %v follows %v: an update is lost", key, ts, val, chain)
+		m.recordViolation("%s at %d: %v follows %v: an update is lost", key, ts, val, chain)
 		return
 	}
 	for i, w := range chain {
 		if val[i] != w.id {
-			m.violate("%s at %d: %v follows %v: an update is lost", key, ts, val, chain)
+			m.recordViolation("%s at %d: %v follows %v: an update is lost", key, ts, val, chain)
 			return
 		}
 	}
 	id := val[len(val)-1]
 	if n := len(chain); n > 0 && ts <= chain[n-1].ts {
-		m.violate("%s: %d comes at %d, after %d at %d", key, id, ts, chain[n-1].id, chain[n-1].ts)
+		m.recordViolation("%s: %d comes at %d, after %d at %d", key, id, ts, chain[n-1].id, chain[n-1].ts)
 	}
 	if ts <= s.horizon {
-		m.violate("%s: %d comes at %d, below the horizon %d", key, id, ts, s.horizon)
+		m.recordViolation("%s: %d comes at %d, below the horizon %d", key, id, ts, s.horizon)
 	}
 	if slices.Contains(val[:len(val)-1], id) {
-		m.violate("%s: %d is applied twice: %v", key, id, val)
+		m.recordViolation("%s: %d is applied twice: %v", key, id, val)
 	}
 	if at, ok := h.ids[id]; ok && at != ts {
-		m.violate("%d is committed at %d and at %d", id, at, ts)
+		m.recordViolation("%d is committed at %d and at %d", id, at, ts)
 	}
 	h.ids[id] = ts
 	h.recordCommitTime(m, id)
@@ -93,13 +93,13 @@ func (h *history) recordCommitTime(m *Model, id int) {
 func (m *Model) checkLockWait(id int) {
 	for _, g := range m.groups {
 		if l := g.currentLeader(); l != nil && l.shard.prepared[id] != nil {
-			m.violate("%d waits for a lock, and is prepared at shard %d", id, g.id)
+			m.recordViolation("%d waits for a lock, and is prepared at shard %d", id, g.id)
 		}
 	}
 }
 
-// add records the result of a client operation.
-func (h *history) add(m *Model, o *op) {
+// recordResult records the result of a client operation.
+func (h *history) recordResult(m *Model, o *op) {
 	h.ops = append(h.ops, o)
 	h.stats.Ops++
 	h.stats.Reads += len(o.reads)
@@ -126,7 +126,7 @@ func (h *history) check(m *Model) {
 		h.checkOutcome(m, o)
 		for i := range o.reads {
 			if err := h.checkRead(m, &o.reads[i]); err != nil {
-				m.violate("%s from %d us to %d us: %v", o.kind, o.start, o.end, err)
+				m.recordViolation("%s from %d us to %d us: %v", o.kind, o.start, o.end, err)
 			}
 		}
 	}
@@ -138,13 +138,13 @@ func (h *history) check(m *Model) {
 			}
 		}
 		if n > 1 {
-			m.violate("request %d was executed %d times: %v", r, n, ids)
+			m.recordViolation("request %d was executed %d times: %v", r, n, ids)
 		}
 	}
 }
 
-// at returns the timestamp at which an ID was appended to a key, or 0 if it was not.
-func (h *history) at(key string, id int) uint64 {
+// appendTimestamp returns the timestamp at which an ID was appended to a key, or 0 if it was not.
+func (h *history) appendTimestamp(key string, id int) uint64 {
 	for _, w := range h.keys[key] {
 		if w.id == id {
 			return w.ts
@@ -158,29 +158,29 @@ func (h *history) at(key string, id int) uint64 {
 func (h *history) checkOutcome(m *Model, o *op) {
 	if o.id == 0 || len(o.keys) == 0 || o.state == checked {
 		if o.id != 0 && h.ids[o.id] != 0 {
-			m.violate("%s: %d wrote, but its client received a failed check", o.kind, o.id)
+			m.recordViolation("%s: %d wrote, but its client received a failed check", o.kind, o.id)
 		}
 		return
 	}
 	there := 0
 	for _, k := range o.keys {
-		if h.at(k, o.id) != 0 {
+		if h.appendTimestamp(k, o.id) != 0 {
 			there++
 		}
 	}
 	switch {
 	case there != 0 && there != len(o.keys) && (o.state != unknown || o.ts != 0 || o.kind != "read committed" && o.kind != "repeatable read"):
-		m.violate("%s: %d is at %d of its keys %v", o.kind, o.id, there, o.keys)
+		m.recordViolation("%s: %d is at %d of its keys %v", o.kind, o.id, there, o.keys)
 	case o.state == done && there == 0:
-		m.violate("%s: %d was acknowledged but is missing: %v", o.kind, o.id, o.keys)
+		m.recordViolation("%s: %d was acknowledged but is missing: %v", o.kind, o.id, o.keys)
 	case o.state == aborted && there != 0:
-		m.violate("%s: %d was reported as aborted, but its writes exist", o.kind, o.id)
+		m.recordViolation("%s: %d was reported as aborted, but its writes exist", o.kind, o.id)
 	}
 	if o.state != done {
 		return
 	}
 	if o.key.lane == 0 && o.ts <= o.floor {
-		m.violate("%s: %d is committed at %d, but timestamp %d was returned before it began", o.kind, o.id, o.ts, o.floor)
+		m.recordViolation("%s: %d is committed at %d, but timestamp %d was returned before it began", o.kind, o.id, o.ts, o.floor)
 	}
 	if o.snapshot == 0 {
 		return
@@ -189,7 +189,7 @@ func (h *history) checkOutcome(m *Model, o *op) {
 		chain := h.keys[k]
 		i := slices.IndexFunc(chain, func(w written) bool { return w.id == o.id })
 		if i > 0 && chain[i-1].ts > o.snapshot {
-			m.violate("%s: %d follows %v at %s, which came after its snapshot %d", o.kind, o.id, chain[i-1], k, o.snapshot)
+			m.recordViolation("%s: %d follows %v at %s, which came after its snapshot %d", o.kind, o.id, chain[i-1], k, o.snapshot)
 		}
 	}
 }
@@ -205,7 +205,7 @@ func (h *history) checkRead(m *Model, r *seen) error {
 				if i != len(val)-1 {
 					return fmt.Errorf("%s is %v: another transaction appended after %d before it committed", key, val, r.own)
 				}
-				if i > 0 && h.at(key, val[i-1]) == 0 {
+				if i > 0 && h.appendTimestamp(key, val[i-1]) == 0 {
 					return fmt.Errorf("%s was read as %v, and %d was never committed", key, val, val[i-1])
 				}
 				continue // the transaction's own write hides the committed value
@@ -268,7 +268,7 @@ func (h *history) checkNewestRead(r *seen) error {
 	for _, val := range r.values { // no transaction may be partially visible
 		for _, id := range val {
 			for key, other := range r.values {
-				if id != r.own && !slices.Contains(other, r.own) && h.at(key, id) != 0 && !slices.Contains(other, id) {
+				if id != r.own && !slices.Contains(other, r.own) && h.appendTimestamp(key, id) != 0 && !slices.Contains(other, id) {
 					return fmt.Errorf("%v includes %d, but not at key %s", r.values, id, key)
 				}
 			}

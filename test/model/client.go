@@ -69,20 +69,20 @@ func (m *Model) runClient(p *proc, until Time) {
 	h := &m.history
 	lengths := map[string]int{} // the last observed length of each value
 	for m.now < until {
-		p.sleep(m.between(0, m.mix.think) + 100*us)
+		p.sleep(m.randomBetween(0, m.mix.think) + 100*us)
 		h.requests++
 		o := &op{start: m.now, floor: h.floor, request: h.requests}
 		gate := m.gates[m.rng.IntN(len(m.gates))]
-		f := m.choose(o, lengths)
+		f := m.chooseOperation(o, lengths)
 		if o.key.lane != 0 {
 			m.retryWithKey(p, o, f)
 		} else {
-			deadline := m.now + m.budget()
+			deadline := m.now + m.randomTimeout()
 			answer := &signal{}
 			m.spawn(gate.host, deadline, func(q *proc) {
-				q.sleep(m.between(50*us, 200*us))
+				q.sleep(m.randomBetween(50*us, 200*us))
 				f(q, gate, o)
-				q.sleep(m.between(50*us, 200*us))
+				q.sleep(m.randomBetween(50*us, 200*us))
 				answer.fire(nil, nil)
 			})
 			_, err := p.awaitUntil(answer, deadline+50*ms)
@@ -95,7 +95,7 @@ func (m *Model) runClient(p *proc, until Time) {
 			m.maybeChangeLeader(m.groups[m.shardOf(o.keys[0])], onAnswer)
 		}
 		delete(m.reading, o)
-		h.add(m, o)
+		h.recordResult(m, o)
 		for _, r := range o.reads {
 			for k, v := range r.values {
 				lengths[k] = len(v)
@@ -111,13 +111,13 @@ func (m *Model) retryWithKey(p *proc, o *op, f func(q *proc, g *gateway, o *op))
 		gate := m.gates[m.rng.IntN(len(m.gates))]
 		answer := &signal{}
 		try := *o
-		o.key = o.key.try()
-		deadline := m.now + m.between(60*ms, 300*ms)
+		o.key = o.key.nextAttempt()
+		deadline := m.now + m.randomBetween(60*ms, 300*ms)
 		m.spawn(gate.host, deadline, func(q *proc) {
 			f(q, gate, &try)
 			answer.fire(nil, nil)
 		})
-		_, err := p.awaitUntil(answer, m.now+m.between(3*ms, 200*ms))
+		_, err := p.awaitUntil(answer, m.now+m.randomBetween(3*ms, 200*ms))
 		if err == nil && try.state == done || err == nil && try.state == checked {
 			*o = try
 			return
@@ -125,16 +125,16 @@ func (m *Model) retryWithKey(p *proc, o *op, f func(q *proc, g *gateway, o *op))
 		if m.now > o.start+400*ms {
 			return
 		}
-		p.sleep(m.between(0, 10*ms))
+		p.sleep(m.randomBetween(0, 10*ms))
 	}
 }
 
-// budget returns a random timeout for a client's statement.
-func (m *Model) budget() Time {
+// randomTimeout returns a random timeout for a client's statement.
+func (m *Model) randomTimeout() Time {
 	if m.chance(250) {
-		return m.between(300*ms, 1000*ms)
+		return m.randomBetween(300*ms, 1000*ms)
 	}
-	return m.between(60*ms, 300*ms)
+	return m.randomBetween(60*ms, 300*ms)
 }
 
 // Kinds of operations.
@@ -152,8 +152,8 @@ const (
 	opKinds
 )
 
-// pick returns a random kind of operation, using the seed's weights.
-func (m *Model) pick() int {
+// pickKind returns a random kind of operation, using the seed's weights.
+func (m *Model) pickKind() int {
 	sum := 0
 	for _, w := range m.mix.ops {
 		sum += w
@@ -167,50 +167,50 @@ func (m *Model) pick() int {
 	return 0
 }
 
-// choose fills in a random operation and returns the function that executes it.
-func (m *Model) choose(o *op, lengths map[string]int) func(q *proc, g *gateway, o *op) {
-	switch m.pick() {
+// chooseOperation fills in a random operation and returns the function that executes it.
+func (m *Model) chooseOperation(o *op, lengths map[string]int) func(q *proc, g *gateway, o *op) {
+	switch m.pickKind() {
 	case append1:
 		o.kind, o.keys = "append", m.someKeys(1)
-		return m.auto(-1)
+		return m.autocommitOp(-1)
 	case append2:
 		o.kind, o.keys = "append of one shard", m.keysOfShard()
-		return m.auto(-1)
+		return m.autocommitOp(-1)
 	case conditional:
 		o.kind, o.keys = "conditional append", m.someKeys(1)
 		expect := lengths[o.keys[0]]
 		if m.chance(300) {
 			expect = 0
 		}
-		return m.auto(expect)
+		return m.autocommitOp(expect)
 	case wideAppend:
 		o.kind, o.keys = "wide append", m.someKeys(2+m.rng.IntN(2))
 		if m.chance(200) { // add a condition that may fail, like a unique-key entry
-			return m.auto(lengths[o.keys[len(o.keys)-1]])
+			return m.autocommitOp(lengths[o.keys[len(o.keys)-1]])
 		}
-		return m.auto(-1)
+		return m.autocommitOp(-1)
 	case keyedAppend:
 		o.kind, o.keys = "keyed append", m.someKeys(1+m.rng.IntN(2))
-		o.key = m.newLane().statement()
-		return m.auto(-1)
+		o.key = m.newLane().nextStatement()
+		return m.autocommitOp(-1)
 	case newestRead:
 		o.kind, o.keys = "newest read", m.keysOfShard()
 		if m.chance(400) {
 			o.keys = m.someKeys(1)
 		}
-		return m.newest
+		return m.readNewest
 	case wideRead:
 		o.kind, o.keys = "wide read", m.allKeys()
-		return m.wide
+		return m.readAtFreshTimestamp
 	case asOfRead:
 		o.kind, o.keys = "read of the past or the future", m.allKeys()
 		return m.asOf
 	case readCommittedBlock:
 		o.kind = "read committed"
-		return m.block(readCommitted)
+		return m.transactionBlockOp(readCommitted)
 	default:
 		o.kind = "repeatable read"
-		return m.block(repeatableRead)
+		return m.transactionBlockOp(repeatableRead)
 	}
 }
 
@@ -231,7 +231,7 @@ func (o *op) outcomeOf(rep *reply, err error) {
 	}
 }
 
-func (m *Model) auto(expect int) func(q *proc, g *gateway, o *op) {
+func (m *Model) autocommitOp(expect int) func(q *proc, g *gateway, o *op) {
 	return func(q *proc, g *gateway, o *op) {
 		rep, t, err := g.autocommit(q, o.keys, expect, o.request, o.key)
 		o.id = t.id
@@ -246,7 +246,7 @@ func (m *Model) auto(expect int) func(q *proc, g *gateway, o *op) {
 	}
 }
 
-func (m *Model) newest(q *proc, g *gateway, o *op) {
+func (m *Model) readNewest(q *proc, g *gateway, o *op) {
 	view, err := g.begin(readCommitted).read(q, o.keys, 0)
 	if err == nil {
 		o.state = done
@@ -255,7 +255,7 @@ func (m *Model) newest(q *proc, g *gateway, o *op) {
 	m.trace("%s of %v: %v %v", o.kind, o.keys, view, err)
 }
 
-func (m *Model) wide(q *proc, g *gateway, o *op) {
+func (m *Model) readAtFreshTimestamp(q *proc, g *gateway, o *op) {
 	ts, err := g.oracle.fetch(q)
 	if err != nil {
 		return
@@ -284,8 +284,8 @@ func (m *Model) asOf(q *proc, g *gateway, o *op) {
 	m.trace("%s at %d: %v %v", o.kind, ts, view, err)
 }
 
-// block returns an operation that runs a transaction block of a few statements.
-func (m *Model) block(l level) func(q *proc, g *gateway, o *op) {
+// transactionBlockOp returns an operation that runs a transaction block of a few statements.
+func (m *Model) transactionBlockOp(l level) func(q *proc, g *gateway, o *op) {
 	return func(q *proc, g *gateway, o *op) {
 		t := g.begin(l)
 		o.id = t.id
@@ -342,9 +342,9 @@ func (m *Model) block(l level) func(q *proc, g *gateway, o *op) {
 				fail(err)
 				return
 			}
-			q.sleep(m.between(0, 3*ms))
+			q.sleep(m.randomBetween(0, 3*ms))
 			if m.chance(60) {
-				q.sleep(m.between(ms, 60*ms))
+				q.sleep(m.randomBetween(ms, 60*ms))
 			}
 		}
 		if m.chance(120) {

@@ -31,7 +31,7 @@ func (s *shard) preparedInOrder() []*prepared {
 // commit commits a transaction in a single log entry. It mirrors openTxns.commit.
 func (s *shard) commit(p *proc, tx *txn, epoch uint64, others []int, k key, id int) (*reply, error) {
 	for {
-		fresh, err := s.fetch(p)
+		fresh, err := s.fetchTimestamp(p)
 		if err != nil {
 			return nil, err
 		}
@@ -46,14 +46,14 @@ func (s *shard) commit(p *proc, tx *txn, epoch uint64, others []int, k key, id i
 			return nil, waitErr
 		}
 		if err == nil && !wrote {
-			err = s.r.confirm(p)
+			err = s.r.confirmLeadership(p)
 		}
 		return r, err
 	}
 }
 
 func (s *shard) tryCommit(tx *txn, epoch uint64, others []int, k key, id int, fresh uint64) (r *reply, cmd *signal, wrote, again bool, err error) {
-	if err := s.check(epoch); err != nil {
+	if err := s.checkLeaderAndEpoch(epoch); err != nil {
 		return nil, nil, false, false, err
 	}
 	if tx.lost || s.txns[tx.id] != tx && s.m.broken != CommitTwice {
@@ -61,35 +61,35 @@ func (s *shard) tryCommit(tx *txn, epoch uint64, others []int, k key, id int, fr
 			return nil, nil, false, false, errNotLeader
 		}
 		// Another Commit request for the same transaction may have been handled first.
-		if rec, dep := s.record(tx.id); rec != nil {
+		if rec, dep := s.txnRecord(tx.id); rec != nil {
 			return &reply{commit: rec.commit, aborted: rec.commit == 0}, s.whenApplied(dep), false, false, nil
 		}
 		return nil, nil, false, false, errNotWhole
 	}
-	ts, ok := s.assign(fresh)
+	ts, ok := s.assignTimestamp(fresh)
 	if !ok {
 		return nil, nil, false, true, nil
 	}
-	if err := s.admit(k); err != nil && (len(others) == 0 || s.m.broken != CommitIgnoresKey) {
-		s.drop(tx)
+	if err := s.admitKey(k); err != nil && (len(others) == 0 || s.m.broken != CommitIgnoresKey) {
+		s.dropTxn(tx)
 		return nil, nil, false, false, err
 	}
 	r = &reply{id: id}
 	if len(tx.order) == 0 && tx.area == nil && (len(others) == 0 || s.m.broken == LockingAnchorUnrecorded) {
 		s.maxRead = max(s.maxRead, fresh)
-		s.drop(tx)
+		s.dropTxn(tx)
 		return r, s.whenApplied(tx.dep), false, false, nil
 	}
-	e := s.open()
+	e := s.openEntry()
 	if tx.area != nil {
 		s.writeOut(e, tx)
 		s.commitArea(e, tx, ts)
 	} else {
 		for _, key := range tx.order {
-			s.set(e, key, ts, tx.overlay[key])
+			s.addWrite(e, key, ts, tx.overlay[key])
 		}
 	}
-	s.stamp(e, ts)
+	s.stampEntry(e, ts)
 	r.commit = ts
 	if len(others) > 0 {
 		s.m.trace("shard %d: decides %d: %d", s.r.g.id, id, ts)
@@ -102,7 +102,7 @@ func (s *shard) tryCommit(tx *txn, epoch uint64, others []int, k key, id int, fr
 		s.setRecord(e, tx.id, ts, others)
 	}
 	s.recordOutcome(e, k, ts, id)
-	s.drop(tx)
+	s.dropTxn(tx)
 	cmd = &signal{}
 	s.submit(e, cmd)
 	return r, cmd, true, false, nil
@@ -110,17 +110,17 @@ func (s *shard) tryCommit(tx *txn, epoch uint64, others []int, k key, id int, fr
 
 // commitOp handles a Commit request. It mirrors openTxns.commitOp.
 func (s *shard) commitOp(p *proc, epoch uint64, id, statements int, others []int, k key) (*reply, error) {
-	if err := s.check(epoch); err != nil {
+	if err := s.checkLeaderAndEpoch(epoch); err != nil {
 		return nil, err
 	}
-	if rec, dep := s.record(id); rec != nil {
+	if rec, dep := s.txnRecord(id); rec != nil {
 		// The record may not be applied yet. Until it is, the outcome is unknown.
 		return &reply{commit: rec.commit, aborted: rec.commit == 0}, p.waitFor(s.whenApplied(dep), true)
 	}
 	tx := s.txns[id]
 	if tx == nil || tx.busy > 0 || tx.statements != statements {
 		if s.m.broken != CommitUnconfirmed {
-			if err := s.r.confirm(p); err != nil {
+			if err := s.r.confirmLeadership(p); err != nil {
 				return nil, err
 			}
 		}
@@ -128,7 +128,7 @@ func (s *shard) commitOp(p *proc, epoch uint64, id, statements int, others []int
 	}
 	r, err := s.commit(p, tx, epoch, others, k, id)
 	if err != nil && err != errUnknown {
-		s.drop(tx)
+		s.dropTxn(tx)
 	}
 	return r, err
 }
@@ -136,7 +136,7 @@ func (s *shard) commitOp(p *proc, epoch uint64, id, statements int, others []int
 // prepare handles a Prepare request. It mirrors preparedTxns.prepare.
 func (s *shard) prepare(p *proc, epoch uint64, id, anchor, statements int) (*reply, error) {
 	for {
-		fresh, err := s.fetch(p)
+		fresh, err := s.fetchTimestamp(p)
 		if err != nil {
 			return nil, err
 		}
@@ -152,7 +152,7 @@ func (s *shard) prepare(p *proc, epoch uint64, id, anchor, statements int) (*rep
 }
 
 func (s *shard) tryPrepare(p *proc, epoch uint64, id, anchor, statements int, fresh uint64) (r *reply, cmd *signal, again bool, err error) {
-	if err := s.check(epoch); err != nil {
+	if err := s.checkLeaderAndEpoch(epoch); err != nil {
 		return nil, nil, false, err
 	}
 	if pr := s.prepared[id]; pr != nil {
@@ -165,7 +165,7 @@ func (s *shard) tryPrepare(p *proc, epoch uint64, id, anchor, statements int, fr
 	if tx == nil || tx.lost || tx.statements != statements {
 		return nil, nil, false, errNotWhole
 	}
-	minCommit, ok := s.assign(fresh)
+	minCommit, ok := s.assignTimestamp(fresh)
 	if !ok {
 		return nil, nil, true, nil
 	}
@@ -173,12 +173,12 @@ func (s *shard) tryPrepare(p *proc, epoch uint64, id, anchor, statements int, fr
 	case MinCommitBelowMaxRead:
 		minCommit = fresh
 	case PrepareSeesMaxReadFirst:
-		p.sleep(s.m.between(0, 3*ms))
-		if err := s.check(epoch); err != nil || tx.lost || s.txns[id] != tx {
+		p.sleep(s.m.randomBetween(0, 3*ms))
+		if err := s.checkLeaderAndEpoch(epoch); err != nil || tx.lost || s.txns[id] != tx {
 			return nil, nil, false, errNotWhole
 		}
 	}
-	e := s.open()
+	e := s.openEntry()
 	pr := &prepared{id: id, anchor: anchor, minCommit: minCommit, tx: tx, since: s.m.now}
 	if tx.area != nil {
 		s.writeOut(e, tx)
@@ -188,12 +188,12 @@ func (s *shard) tryPrepare(p *proc, epoch uint64, id, anchor, statements int, fr
 			pr.writes = append(pr.writes, intent{key, tx.overlay[key]})
 		}
 	}
-	for _, key := range sorted2(s.locks) {
-		if _, wrote := s.own(tx, key); !wrote && s.locks[key].holder == tx {
+	for _, key := range sortedLockKeys(s.locks) {
+		if _, wrote := s.ownWrite(tx, key); !wrote && s.locks[key].holder == tx {
 			pr.writes = append(pr.writes, intent{key: key})
 		}
 	}
-	s.set(e, markKey(id), 0, &mark{anchor, minCommit, pr.writes, s.m.history.servedAt[s.r.g.id]})
+	s.addWrite(e, markKey(id), 0, &mark{anchor, minCommit, pr.writes, s.m.history.servedAt[s.r.g.id]})
 	delete(s.txns, id)
 	s.prepared[id] = pr
 	if s.m.broken == WriterPassesIntent {
@@ -211,7 +211,7 @@ func (s *shard) tryPrepare(p *proc, epoch uint64, id, anchor, statements int, fr
 // setRecord adds a transaction record to an entry. It mirrors records.set.
 func (s *shard) setRecord(e *entry, id int, commit uint64, participants []int) {
 	at := max(commit, s.maxRead, s.issued)
-	s.set(e, recordKey(id), 0, &record{commit: commit, at: at, participants: participants})
+	s.addWrite(e, recordKey(id), 0, &record{commit: commit, at: at, participants: participants})
 	e.then = append(e.then, func() {
 		if w := s.waiting[id]; w != nil {
 			delete(s.waiting, id)
@@ -222,22 +222,22 @@ func (s *shard) setRecord(e *entry, id int, commit uint64, participants []int) {
 	})
 }
 
-// decide records an abort, unless the transaction already has an outcome: the first outcome wins.
+// decideAbort records an abort, unless the transaction already has an outcome: the first outcome wins.
 // It fetches a timestamp so that the record's age is correct. It mirrors records.decide.
-func (s *shard) decide(p *proc, epoch uint64, id int) (*reply, error) {
-	fresh, err := s.fetch(p)
+func (s *shard) decideAbort(p *proc, epoch uint64, id int) (*reply, error) {
+	fresh, err := s.fetchTimestamp(p)
 	if err != nil {
 		return nil, err
 	}
 	s.issued = max(s.issued, fresh)
-	if err := s.check(epoch); err != nil {
+	if err := s.checkLeaderAndEpoch(epoch); err != nil {
 		return nil, err
 	}
-	if rec, dep := s.record(id); rec != nil && s.m.broken != LastOutcomeWins {
+	if rec, dep := s.txnRecord(id); rec != nil && s.m.broken != LastOutcomeWins {
 		return &reply{commit: rec.commit, aborted: rec.commit == 0, id: id}, p.waitFor(s.whenApplied(dep), true)
 	}
 	r := &reply{aborted: true, id: id}
-	e := s.open()
+	e := s.openEntry()
 	if s.m.broken != AbortNotRecorded {
 		s.setRecord(e, id, 0, nil)
 	}
@@ -245,7 +245,7 @@ func (s *shard) decide(p *proc, epoch uint64, id int) (*reply, error) {
 	s.m.maybeChangeLeader(s.r.g, onDecide)
 	if tx := s.txns[id]; tx != nil {
 		tx.lost = true
-		s.drop(tx)
+		s.dropTxn(tx)
 	}
 	cmd := &signal{}
 	s.submit(e, cmd)
@@ -264,23 +264,23 @@ func (s *shard) applyOutcome(e *entry, pr *prepared, commit uint64) {
 	pr.known, pr.commit = true, commit
 	if commit != 0 {
 		if commit < pr.minCommit {
-			s.m.violate("transaction %d commits at %d, and was promised to commit from %d on", pr.id, commit, pr.minCommit)
+			s.m.recordViolation("transaction %d commits at %d, and was promised to commit from %d on", pr.id, commit, pr.minCommit)
 		}
 		if s.m.broken != LearnedNotRead {
-			s.stamp(e, commit)
+			s.stampEntry(e, commit)
 		} else if e.minTS == 0 || commit < e.minTS {
 			e.minTS = commit
 		}
 		for _, w := range pr.writes {
 			if w.val != nil {
-				s.set(e, w.key, commit, w.val)
+				s.addWrite(e, w.key, commit, w.val)
 			}
 		}
 		s.commitArea(e, pr.tx, commit)
 	} else {
 		s.removeArea(e, pr.tx)
 	}
-	s.set(e, markKey(pr.id), 0, nil)
+	s.addWrite(e, markKey(pr.id), 0, nil)
 	s.locks.release(pr.tx)
 	pr.ending = e.number
 	e.then = append(e.then, func() {
@@ -292,12 +292,12 @@ func (s *shard) applyOutcome(e *entry, pr *prepared, commit uint64) {
 
 // resolve handles a Resolve request with one outcome. It mirrors preparedTxns.resolve.
 func (s *shard) resolve(p *proc, epoch uint64, id int, commit uint64) error {
-	if err := s.check(epoch); err != nil {
+	if err := s.checkLeaderAndEpoch(epoch); err != nil {
 		return err
 	}
 	if tx := s.txns[id]; tx != nil && commit == 0 {
 		tx.lost = true
-		s.drop(tx)
+		s.dropTxn(tx)
 	}
 	pr := s.prepared[id]
 	if pr == nil {
@@ -306,28 +306,28 @@ func (s *shard) resolve(p *proc, epoch uint64, id int, commit uint64) error {
 	if pr.ending != 0 {
 		return p.waitFor(s.whenApplied(pr.ending), true)
 	}
-	e := s.open()
+	e := s.openEntry()
 	s.applyOutcome(e, pr, commit)
 	cmd := &signal{}
 	s.submit(e, cmd)
 	return p.waitFor(cmd, true)
 }
 
-// inquire returns a transaction's outcome, optionally waiting until it is decided. It mirrors
+// inquireOutcome returns a transaction's outcome, optionally waiting until it is decided. It mirrors
 // records.inquire.
-func (s *shard) inquire(p *proc, epoch uint64, id int, wait bool) (*reply, error) {
+func (s *shard) inquireOutcome(p *proc, epoch uint64, id int, wait bool) (*reply, error) {
 	for {
-		if err := s.check(epoch); err != nil {
+		if err := s.checkLeaderAndEpoch(epoch); err != nil {
 			return nil, err
 		}
-		if rec, dep := s.record(id); rec != nil {
+		if rec, dep := s.txnRecord(id); rec != nil {
 			if err := p.waitFor(s.whenApplied(dep), false); err != nil {
 				return nil, err
 			}
-			return &reply{commit: rec.commit, aborted: rec.commit == 0}, s.r.confirm(p)
+			return &reply{commit: rec.commit, aborted: rec.commit == 0}, s.r.confirmLeadership(p)
 		}
 		if s.m.broken == PresumedAbort {
-			return &reply{aborted: true}, s.r.confirm(p)
+			return &reply{aborted: true}, s.r.confirmLeadership(p)
 		}
 		if _, ok := s.asked[id]; !ok {
 			s.asked[id] = s.m.now
@@ -336,7 +336,7 @@ func (s *shard) inquire(p *proc, epoch uint64, id int, wait bool) (*reply, error
 			return &reply{pending: true}, nil
 		}
 		if !wait {
-			return &reply{pending: true}, s.r.confirm(p)
+			return &reply{pending: true}, s.r.confirmLeadership(p)
 		}
 		w := s.waiting[id]
 		if w == nil {
@@ -354,10 +354,10 @@ func (s *shard) fetchOutcome(p *proc, pr *prepared, wait bool) (commit uint64, e
 	known, commit := pr.known, pr.commit
 	if !known {
 		if !s.m.calm && s.m.chance(s.m.mix.slow/2) {
-			p.sleep(s.m.between(0, 40*ms))
+			p.sleep(s.m.randomBetween(0, 40*ms))
 		}
 		r, err := s.m.askAnchor(p, pr.anchor, func(q *proc, a *shard, epoch uint64) (*reply, error) {
-			return a.inquire(q, epoch, pr.id, wait)
+			return a.inquireOutcome(q, epoch, pr.id, wait)
 		})
 		if err != nil {
 			return 0, err
@@ -370,7 +370,7 @@ func (s *shard) fetchOutcome(p *proc, pr *prepared, wait bool) (commit uint64, e
 	if s.prepared[pr.id] != pr || pr.ending != 0 || !s.ready {
 		return commit, nil
 	}
-	e := s.open()
+	e := s.openEntry()
 	s.applyOutcome(e, pr, commit)
 	s.startProposing()
 	return commit, nil

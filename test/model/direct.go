@@ -21,9 +21,9 @@ func (m *Model) maybeChangeLeader(g *group, kind int) {
 	}
 	g.moved = m.now
 	if m.chance(m.mix.crash) {
-		g.reps[m.rng.IntN(len(g.reps))].crash(m.between(100*us, 5*ms))
+		g.reps[m.rng.IntN(len(g.reps))].crash(m.randomBetween(100*us, 5*ms))
 	}
-	m.at(m.now+m.between(0, 3*ms), g.elect)
+	m.scheduleAt(m.now+m.randomBetween(0, 3*ms), g.electEligibleReplica)
 }
 
 // storedAt, for some seeds, starts an election on a follower that has just stored an entry.
@@ -42,7 +42,7 @@ func (m *Model) maybeDisconnectFollower(g *group) {
 	if m.calm || r.role == leader || r.disconnectedUntil > m.now || !m.chance(m.mix.moments[onDenial]) {
 		return
 	}
-	r.disconnectedUntil = m.now + m.between(5*ms, 15*ms)
+	r.disconnectedUntil = m.now + m.randomBetween(5*ms, 15*ms)
 }
 
 // installedAt, for some seeds, moves leadership to a replica that has just installed a Raft
@@ -52,9 +52,9 @@ func (m *Model) installedAt(r *replica) {
 		return
 	}
 	r.g.moved = m.now
-	r.at(m.now+m.between(100*us, 5*ms), func() {
+	r.scheduleAt(m.now+m.randomBetween(100*us, 5*ms), func() {
 		if l := r.g.currentLeader(); l != nil && l != r && m.chance(500) {
-			l.transfer(r.i)
+			l.transferLeadership(r.i)
 		} else if l != r {
 			r.g.startElection(r)
 		}
@@ -72,8 +72,8 @@ func (g *group) currentLeader() *replica {
 	return l
 }
 
-// elect starts an election on a replica that is able to win it.
-func (g *group) elect() {
+// electEligibleReplica starts an election on a replica that is able to win it.
+func (g *group) electEligibleReplica() {
 	m := g.m
 	if m.calm {
 		return
@@ -92,7 +92,7 @@ func (g *group) elect() {
 		r = can[m.rng.IntN(len(can))]
 	}
 	for _, x := range can { // with only two, prefer the longer log so that the election succeeds
-		if x != r && r.role != leader && len(can) == 2 && x.role != leader && (x.termAt(x.last()) > r.termAt(r.last()) || x.last() > r.last()) {
+		if x != r && r.role != leader && len(can) == 2 && x.role != leader && (x.termAt(x.lastIndex()) > r.termAt(r.lastIndex()) || x.lastIndex() > r.lastIndex()) {
 			r = x
 		}
 	}
@@ -109,8 +109,8 @@ func (g *group) startElection(r *replica) {
 			hear++
 		}
 	}
-	if l := g.currentLeader(); l != nil && l != r && l.disconnectedUntil <= m.now && g.quorum(hear-1) && m.chance(m.mix.blind) {
-		l.disconnectedUntil = m.now + m.between(5*ms, m.mix.deaf)
+	if l := g.currentLeader(); l != nil && l != r && l.disconnectedUntil <= m.now && g.isQuorum(hear-1) && m.chance(m.mix.blind) {
+		l.disconnectedUntil = m.now + m.randomBetween(5*ms, m.mix.deaf)
 		m.trace("shard %d: replica %d is disconnected for %d ms", g.id, l.i, (l.disconnectedUntil-m.now)/ms)
 	}
 	m.trace("shard %d: replica %d starts an election for term %d", g.id, r.i, r.term+1)
@@ -124,15 +124,15 @@ func (g *group) startElection(r *replica) {
 func (m *Model) transferShard() {
 	g := m.anyGroup()
 	if l := g.currentLeader(); l != nil && l.host.paused <= m.now {
-		l.transfer(m.rng.IntN(len(g.reps)))
+		l.transferLeadership(m.rng.IntN(len(g.reps)))
 	}
 }
 
-// lag disconnects a follower for long enough that it needs a Raft snapshot afterwards.
-func (m *Model) lag() {
+// makeFollowerLag disconnects a follower for long enough that it needs a Raft snapshot afterwards.
+func (m *Model) makeFollowerLag() {
 	g := m.anyGroup()
 	if r := g.reps[m.rng.IntN(len(g.reps))]; r.role != leader && len(g.reps) > 1 {
-		r.disconnectedUntil = m.now + m.between(5*ms, 60*ms)
+		r.disconnectedUntil = m.now + m.randomBetween(5*ms, 60*ms)
 		m.trace("shard %d: replica %d lags behind", g.id, r.i)
 	}
 }

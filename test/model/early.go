@@ -69,7 +69,7 @@ func (s *state) applyArea(m *Model, g *group, number int, val any, first bool) {
 		s.areas[number].writes[v.key] = v.val
 	case areaMove:
 		if first && v.commit <= s.horizon {
-			m.violate("shard %d makes versions at %d, below the horizon %d", g.id, v.commit, s.horizon)
+			m.recordViolation("shard %d makes versions at %d, below the horizon %d", g.id, v.commit, s.horizon)
 		}
 		if v.take && s.areas[number] != nil {
 			delete(s.areas[number].writes, v.key)
@@ -90,9 +90,9 @@ func (e *entry) addAreaWrite(number int, val any) {
 	e.writes = append(e.writes, write{key: areaKeyOf(number), val: val})
 }
 
-// own returns the value that tx has written to a key, from its write buffer or its spill area. It
+// ownWrite returns the value that tx has written to a key, from its write buffer or its spill area. It
 // mirrors eval.own.
-func (s *shard) own(tx *txn, key string) ([]int, bool) {
+func (s *shard) ownWrite(tx *txn, key string) ([]int, bool) {
 	if val, ok := tx.overlay[key]; ok || tx.area == nil {
 		return val, ok
 	}
@@ -183,7 +183,7 @@ func (s *shard) deleteArea(e *entry, number int) {
 	}
 	alone := e == nil
 	if alone {
-		e = s.open()
+		e = s.openEntry()
 	}
 	e.addAreaWrite(number, areaWipe{})
 	if alone {
@@ -201,14 +201,14 @@ func (s *shard) moveArea(a *area) {
 	began := s.run
 	s.m.spawn(s.r.host, 1<<60, func(p *proc) {
 		for {
-			p.sleep(s.m.between(0, 8*ms))
+			p.sleep(s.m.randomBetween(0, 8*ms))
 			if !s.m.calm && s.m.chance(100) {
-				p.sleep(s.m.between(0, 600*ms))
+				p.sleep(s.m.randomBetween(0, 600*ms))
 			}
 			if !s.ready || s.run != began || !slices.Contains(s.committed, a) {
 				break
 			}
-			e, cmd, last := s.open(), &signal{}, false
+			e, cmd, last := s.openEntry(), &signal{}, false
 			left := s.r.st.writesOf(a.number)
 			if keys := slices.Sorted(maps.Keys(left)); len(keys) > 0 {
 				v := areaMove{areaKey: areaKey{keys[0], left[keys[0]]}, commit: a.commit, take: true, put: true}
@@ -263,9 +263,9 @@ func (s *shard) adoptAreas() {
 	}
 }
 
-// locked reports whether a key is locked, either in the lock table or by another transaction that
+// isLocked reports whether a key is locked, either in the lock table or by another transaction that
 // has spilled a write to it.
-func (s *shard) locked(tx *txn, key string) bool {
+func (s *shard) isLocked(tx *txn, key string) bool {
 	if s.locks[key] != nil || s.m.broken == EarlyNotLocked {
 		return s.locks[key] != nil
 	}

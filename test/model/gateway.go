@@ -40,8 +40,8 @@ func (g *gateway) begin(l level) *gtxn {
 	return &gtxn{g: g, id: g.m.lastID, level: l, parts: map[int]*participant{}}
 }
 
-// renew periodically renews the leases of open transactions. It mirrors Coordinator.Run.
-func (g *gateway) renew(p *proc) {
+// renewLeases periodically renews the leases of open transactions. It mirrors Coordinator.Run.
+func (g *gateway) renewLeases(p *proc) {
 	for {
 		p.sleep(renewEvery)
 		byShard := map[int][]int{}
@@ -53,8 +53,8 @@ func (g *gateway) renew(p *proc) {
 		for _, at := range sorted(maps.Keys(byShard)) {
 			ids := byShard[at]
 			g.m.spawn(g.host, g.m.now+renewEvery, func(q *proc) {
-				_, _ = g.m.try(q, at, true, func(r *proc, s *shard, epoch uint64) (*reply, error) {
-					return &reply{}, s.renew(epoch, ids)
+				_, _ = g.m.sendOnce(q, at, true, func(r *proc, s *shard, epoch uint64) (*reply, error) {
+					return &reply{}, s.renewLeases(epoch, ids)
 				})
 			})
 		}
@@ -67,8 +67,8 @@ type hint struct {
 	term    uint64
 }
 
-// try sends a request once, to the presumed leader. It mirrors Router.Try.
-func (m *Model) try(p *proc, id int, twice bool, f func(q *proc, s *shard, epoch uint64) (*reply, error)) (*reply, error) {
+// sendOnce sends a request once, to the presumed leader. It mirrors Router.Try.
+func (m *Model) sendOnce(p *proc, id int, twice bool, f func(q *proc, s *shard, epoch uint64) (*reply, error)) (*reply, error) {
 	g := m.groups[id]
 	i := p.host.hints[id].replica
 	if !m.calm && m.chance(m.mix.astray) {
@@ -109,18 +109,18 @@ func (m *Model) updateLeaderHint(h *host, id, asked int, names hint, err error) 
 	}
 }
 
-// send retries a request for as long as the error proves that it had no effect. It mirrors
+// sendWithRetry retries a request for as long as the error proves that it had no effect. It mirrors
 // Router.Send.
-func (m *Model) send(p *proc, id int, twice bool, f func(q *proc, s *shard, epoch uint64) (*reply, error)) (*reply, error) {
+func (m *Model) sendWithRetry(p *proc, id int, twice bool, f func(q *proc, s *shard, epoch uint64) (*reply, error)) (*reply, error) {
 	for {
-		rep, err := m.try(p, id, twice, f)
+		rep, err := m.sendOnce(p, id, twice, f)
 		if err == nil || !isRetryable(err) {
 			return rep, err
 		}
 		if m.now >= p.deadline {
 			return nil, err
 		}
-		p.sleep(m.between(ms, 15*ms))
+		p.sleep(m.randomBetween(ms, 15*ms))
 		if m.now >= p.deadline {
 			return nil, err
 		}
@@ -132,7 +132,7 @@ func (m *Model) send(p *proc, id int, twice bool, f func(q *proc, s *shard, epoc
 func (m *Model) sendUntilKnown(p *proc, id int, f func(q *proc, s *shard, epoch uint64) (*reply, error)) (*reply, error) {
 	unknown := false
 	for {
-		rep, err := m.send(p, id, true, f)
+		rep, err := m.sendWithRetry(p, id, true, f)
 		if err == errUnknown || err == errDeadline {
 			unknown = true
 		} else if err == nil || !unknown || !isRetryable(err) || m.broken == UnknownForgotten {
@@ -141,7 +141,7 @@ func (m *Model) sendUntilKnown(p *proc, id int, f func(q *proc, s *shard, epoch 
 		if m.now >= p.deadline {
 			return nil, errUnknown
 		}
-		p.sleep(m.between(2*ms, 20*ms))
+		p.sleep(m.randomBetween(2*ms, 20*ms))
 	}
 }
 
@@ -149,11 +149,11 @@ func (m *Model) sendUntilKnown(p *proc, id int, f func(q *proc, s *shard, epoch 
 // Peers.
 func (m *Model) askAnchor(p *proc, id int, f func(q *proc, s *shard, epoch uint64) (*reply, error)) (*reply, error) {
 	for {
-		rep, err := m.send(p, id, true, f)
+		rep, err := m.sendWithRetry(p, id, true, f)
 		if err == nil || m.now >= p.deadline {
 			return rep, err
 		}
-		p.sleep(m.between(2*ms, 20*ms))
+		p.sleep(m.randomBetween(2*ms, 20*ms))
 	}
 }
 
@@ -187,14 +187,14 @@ func (t *gtxn) write(p *proc, keys []string, st stmt, parallel bool) (map[string
 		f := func(r *proc, s *shard, epoch uint64) (*reply, error) {
 			part := part
 			part.epoch = epoch
-			return s.statement(r, &part)
+			return s.runStatement(r, &part)
 		}
 		var rep *reply
 		var err error
 		if x.statements == 0 && !st.bundle {
-			rep, err = m.send(q, id, false, f)
+			rep, err = m.sendWithRetry(q, id, false, f)
 		} else {
-			rep, err = m.try(q, id, false, f) // no retry: a new leader would not know the transaction
+			rep, err = m.sendOnce(q, id, false, f) // no retry: a new leader would not know the transaction
 		}
 		if rep != nil {
 			maps.Copy(found, rep.found)
@@ -220,12 +220,12 @@ func (t *gtxn) write(p *proc, keys []string, st stmt, parallel bool) (map[string
 	if !t.anchored {
 		t.anchored, t.anchor = true, order[0]
 	}
-	all(p, t.g.host, order, one)
+	runConcurrently(p, t.g.host, order, one)
 	return found, failed
 }
 
-// all runs f concurrently for each ID and waits for all calls to return.
-func all(p *proc, h *host, ids []int, f func(q *proc, id int)) {
+// runConcurrently runs f concurrently for each ID and waits for all calls to return.
+func runConcurrently(p *proc, h *host, ids []int, f func(q *proc, id int)) {
 	done := make([]*signal, len(ids))
 	for i, id := range ids {
 		s := &signal{}
@@ -250,12 +250,12 @@ func (t *gtxn) read(p *proc, keys []string, ts uint64) (map[string][]int, error)
 	}
 	found := map[string][]int{}
 	var failed error
-	all(p, t.g.host, sorted(maps.Keys(byShard)), func(q *proc, id int) {
+	runConcurrently(p, t.g.host, sorted(maps.Keys(byShard)), func(q *proc, id int) {
 		txn, statement := 0, 0
 		if x := t.parts[id]; x != nil && x.statements > 0 {
 			txn, statement = t.id, x.statements
 		}
-		rep, err := m.send(q, id, false, func(r *proc, s *shard, epoch uint64) (*reply, error) {
+		rep, err := m.sendWithRetry(q, id, false, func(r *proc, s *shard, epoch uint64) (*reply, error) {
 			view, err := s.read(r, epoch, ts, byShard[id], txn, statement)
 			return &reply{found: view}, err
 		})
@@ -284,11 +284,11 @@ func (t *gtxn) commit(p *proc, k key) (*reply, error) {
 		t.abort(p, parts, false)
 		return nil, errAborted
 	}
-	return t.decide(p, parts, k)
+	return t.recordCommit(p, parts, k)
 }
 
-// others returns the shards of parts, except the primary shard.
-func (t *gtxn) others(parts []*participant) (ids []int) {
+// secondaryShards returns the shards of parts, except the primary shard.
+func (t *gtxn) secondaryShards(parts []*participant) (ids []int) {
 	for _, x := range parts {
 		if x.shard != t.anchor {
 			ids = append(ids, x.shard)
@@ -299,7 +299,7 @@ func (t *gtxn) others(parts []*participant) (ids []int) {
 
 // prepare prepares every participant except the primary shard. It mirrors Txn.prepare.
 func (t *gtxn) prepare(p *proc, parts []*participant) (failed error) {
-	all(p, t.g.host, t.others(parts), func(q *proc, id int) {
+	runConcurrently(p, t.g.host, t.secondaryShards(parts), func(q *proc, id int) {
 		x := t.parts[id]
 		if x.prepared {
 			return
@@ -315,11 +315,11 @@ func (t *gtxn) prepare(p *proc, parts []*participant) (failed error) {
 	return failed
 }
 
-// decide commits on the primary shard, which commits the whole transaction. It mirrors Txn.recordCommit.
-func (t *gtxn) decide(p *proc, parts []*participant, k key) (*reply, error) {
-	m, others := t.g.m, t.others(parts)
+// recordCommit commits on the primary shard, which commits the whole transaction. It mirrors Txn.recordCommit.
+func (t *gtxn) recordCommit(p *proc, parts []*participant, k key) (*reply, error) {
+	m, others := t.g.m, t.secondaryShards(parts)
 	if len(others) > 0 && !m.calm && m.chance(m.mix.absent) {
-		t.g.host.paused = m.now + m.between(200*ms, 450*ms)
+		t.g.host.paused = m.now + m.randomBetween(200*ms, 450*ms)
 		p.sleep(us)
 	}
 	if m.broken == ResolveBeforeDecide {
@@ -357,10 +357,10 @@ func (t *gtxn) abort(p *proc, parts []*participant, underWay bool) (outcome *rep
 	if !underWay {
 		outcome = &reply{aborted: true}
 	}
-	all(p, t.g.host, []int{t.anchor}, func(q *proc, id int) {
+	runConcurrently(p, t.g.host, []int{t.anchor}, func(q *proc, id int) {
 		q.deadline = q.m.now + 40*ms
 		rep, err := t.g.m.sendUntilKnown(q, id, func(r *proc, s *shard, epoch uint64) (*reply, error) {
-			return s.decide(r, epoch, t.id)
+			return s.decideAbort(r, epoch, t.id)
 		})
 		if err == nil {
 			outcome = rep
@@ -382,9 +382,9 @@ func (t *gtxn) sendOutcome(commit uint64, parts []*participant) {
 		}
 		m.spawn(t.g.host, m.now+500*ms, func(p *proc) {
 			if !m.calm && m.chance(m.mix.untold) {
-				p.sleep(m.between(0, 150*ms))
+				p.sleep(m.randomBetween(0, 150*ms))
 			}
-			_, _ = m.send(p, x.shard, true, func(q *proc, s *shard, epoch uint64) (*reply, error) {
+			_, _ = m.sendWithRetry(p, x.shard, true, func(q *proc, s *shard, epoch uint64) (*reply, error) {
 				return &reply{}, s.resolve(q, epoch, t.id, commit)
 			})
 		})
@@ -396,8 +396,8 @@ func (t *gtxn) release(parts []*participant) {
 	m := t.g.m
 	for _, x := range parts {
 		m.spawn(t.g.host, m.now+100*ms, func(p *proc) {
-			_, _ = m.try(p, x.shard, true, func(q *proc, s *shard, epoch uint64) (*reply, error) {
-				s.release(t.id)
+			_, _ = m.sendOnce(p, x.shard, true, func(q *proc, s *shard, epoch uint64) (*reply, error) {
+				s.releaseTxn(t.id)
 				return &reply{}, nil
 			})
 		})

@@ -5,12 +5,12 @@ import (
 	"slices"
 )
 
-// janitor runs the shard's periodic cleanup, like Shard.janitor. It also raises the GC horizon and
+// runJanitor runs the shard's periodic cleanup, like Shard.janitor. It also raises the GC horizon and
 // removes old versions, like Shard.RaiseHorizon and Shard.Collect.
-func (s *shard) janitor(p *proc) {
+func (s *shard) runJanitor(p *proc) {
 	lastForget, lastHorizon := s.m.now, s.m.now
 	for {
-		p.sleep(s.m.between(40*ms, 60*ms))
+		p.sleep(s.m.randomBetween(40*ms, 60*ms))
 		s.runCleanup()
 		if s.m.now-lastForget > recordsFor/10 {
 			lastForget = s.m.now
@@ -20,7 +20,7 @@ func (s *shard) janitor(p *proc) {
 			lastHorizon = s.m.now
 			s.raiseHorizon()
 		}
-		s.r.st.collect(s.r.st.horizon)
+		s.r.st.collectGarbage(s.r.st.horizon)
 	}
 }
 
@@ -34,7 +34,7 @@ func (s *shard) runCleanup() {
 		tx := s.txns[id]
 		if tx.busy == 0 && !tx.implicit && s.m.now-tx.renewed > renewWithin {
 			tx.lost = true
-			s.drop(tx)
+			s.dropTxn(tx)
 		}
 	}
 	for _, a := range s.committed {
@@ -54,18 +54,18 @@ func (s *shard) runCleanup() {
 			continue
 		}
 		if heard := s.m.history.renewed[renewal{s.r, s.r.host.gen, id}]; s.m.now-heard < recoverAfter && heard != 0 {
-			s.m.violate("shard %d aborts transaction %d, which was renewed %d ms ago", s.r.g.id, id, (s.m.now-heard)/ms)
+			s.m.recordViolation("shard %d aborts transaction %d, which was renewed %d ms ago", s.r.g.id, id, (s.m.now-heard)/ms)
 		}
 		s.m.history.recovered++
 		s.m.spawn(s.r.host, s.m.now+500*ms, func(p *proc) {
-			_, _ = s.decide(p, 0, id) // the next tick retries after an error
+			_, _ = s.decideAbort(p, 0, id) // the next tick retries after an error
 		})
 	}
 }
 
-// renew extends the leases of transactions. It mirrors openTxns.renew.
-func (s *shard) renew(epoch uint64, ids []int) error {
-	if err := s.check(epoch); err != nil {
+// renewLeases extends the leases of transactions. It mirrors openTxns.renew.
+func (s *shard) renewLeases(epoch uint64, ids []int) error {
+	if err := s.checkLeaderAndEpoch(epoch); err != nil {
 		return err
 	}
 	for _, id := range ids {
@@ -84,8 +84,8 @@ func (s *shard) removeExpired(p *proc) {
 	if !s.ready {
 		return
 	}
-	fresh, err := s.fetch(p)
-	age := s.m.age(recordsFor)
+	fresh, err := s.fetchTimestamp(p)
+	age := s.m.minTimestampAdvance(recordsFor)
 	if err != nil || fresh <= age {
 		return
 	}
@@ -119,9 +119,9 @@ func (s *shard) removeExpired(p *proc) {
 	if len(old) == 0 || !s.ready {
 		return
 	}
-	e := s.open()
+	e := s.openEntry()
 	for _, key := range old {
-		s.set(e, key, 0, nil)
+		s.addWrite(e, key, 0, nil)
 	}
 	s.submit(e, &signal{})
 }
@@ -136,12 +136,12 @@ func (s *shard) raiseHorizon() {
 	if !s.ready {
 		return
 	}
-	age := s.m.age(keepVersions)
+	age := s.m.minTimestampAdvance(keepVersions)
 	if s.m.issued <= age {
 		return
 	}
 	ts := s.m.issued - age
-	for _, held := range s.m.snapshots() {
+	for _, held := range s.m.activeReadTimestamps() {
 		ts = min(ts, held)
 	}
 	if s.m.broken != HorizonPassesMark {
@@ -157,13 +157,13 @@ func (s *shard) raiseHorizon() {
 	if ts <= s.horizon {
 		return
 	}
-	e := s.open()
+	e := s.openEntry()
 	e.horizon = ts
 	s.horizon = ts
 	s.submit(e, &signal{})
 }
 
-func sorted2(t lockTable) []string { return slices.Sorted(maps.Keys(t)) }
+func sortedLockKeys(t lockTable) []string { return slices.Sorted(maps.Keys(t)) }
 
-// age returns the minimum amount by which timestamps advance in d.
-func (m *Model) age(d Time) uint64 { return uint64(d/(200*us)) * m.step }
+// minTimestampAdvance returns the minimum amount by which timestamps advance in d.
+func (m *Model) minTimestampAdvance(d Time) uint64 { return uint64(d/(200*us)) * m.step }

@@ -8,11 +8,11 @@ type key struct{ lane, seq int }
 
 const perTry, perStatement = 100, 10_000
 
-func (k key) first() int     { return k.seq / perStatement * perStatement }
-func (k key) tried() bool    { return k.seq%perStatement >= perTry }
-func (k key) statement() key { return key{k.lane, k.first() + perStatement} }
-func (k key) try() key       { return key{k.lane, (k.seq/perTry + 1) * perTry} }
-func (k key) next() key      { return key{k.lane, k.seq + 1} }
+func (k key) firstSeq() int       { return k.seq / perStatement * perStatement }
+func (k key) isRetry() bool       { return k.seq%perStatement >= perTry }
+func (k key) nextStatement() key  { return key{k.lane, k.firstSeq() + perStatement} }
+func (k key) nextAttempt() key    { return key{k.lane, (k.seq/perTry + 1) * perTry} }
+func (k key) nextEvaluation() key { return key{k.lane, k.seq + 1} }
 
 // newLane returns an unused idempotency session.
 func (m *Model) newLane() key {
@@ -26,9 +26,9 @@ func (g *gateway) takeKey() key {
 	if n := len(g.lanes); n > 0 {
 		k := g.lanes[n-1]
 		g.lanes = g.lanes[:n-1]
-		return k.statement()
+		return k.nextStatement()
 	}
-	return g.m.newLane().statement()
+	return g.m.newLane().nextStatement()
 }
 
 // lastOutcome is the leader's cached outcome of the last statement in an idempotency session.
@@ -41,8 +41,8 @@ type lastOutcome struct {
 // hasOutcome reports whether k, or a later key of the same session, already has an outcome.
 func (s *shard) hasOutcome(k key) bool { return k.seq != 0 && s.outcomes[k.lane].seq >= k.seq }
 
-// admit rejects a statement whose key already has an outcome. It mirrors outcomes.admit.
-func (s *shard) admit(k key) error {
+// admitKey rejects a statement whose key already has an outcome. It mirrors outcomes.admit.
+func (s *shard) admitKey(k key) error {
 	switch s.m.broken {
 	case KeyNotChecked, KeyOutsideLatch:
 		return nil
@@ -64,13 +64,13 @@ func (s *shard) recordOutcome(e *entry, k key, commit uint64, id int) {
 
 func (s *shard) setOutcome(e *entry, lane int, o outcome) {
 	s.outcomes[lane] = lastOutcome{o, e.number, s.m.now}
-	s.set(e, outcomeKey(lane), 0, &o)
+	s.addWrite(e, outcomeKey(lane), 0, &o)
 }
 
 // resolveOutcome reports whether an evaluation from first to last was executed. If none was, it records
 // that none of them may execute later. It mirrors outcomes.resolveOutcome.
 func (s *shard) resolveOutcome(p *proc, epoch uint64, lane, first, last int) (*reply, error) {
-	if err := s.check(epoch); err != nil {
+	if err := s.checkLeaderAndEpoch(epoch); err != nil {
 		return nil, err
 	}
 	switch o := s.outcomes[lane]; {
@@ -82,9 +82,9 @@ func (s *shard) resolveOutcome(p *proc, epoch uint64, lane, first, last int) (*r
 		return &reply{aborted: true}, p.waitFor(s.whenApplied(o.entry), true)
 	}
 	if s.m.broken == SettleNotRecorded {
-		return &reply{aborted: true}, s.r.confirm(p)
+		return &reply{aborted: true}, s.r.confirmLeadership(p)
 	}
-	e := s.open()
+	e := s.openEntry()
 	s.setOutcome(e, lane, outcome{seq: last, aborted: true})
 	s.m.maybeDisconnectFollower(s.r.g)
 	cmd := &signal{}
@@ -99,7 +99,7 @@ func (s *shard) resolveOutcome(p *proc, epoch uint64, lane, first, last int) (*r
 // Coordinator.ResolveOutcomeAt.
 func (g *gateway) resolveOutcome(p *proc, id int, k key, last int) (*reply, error) {
 	rep, err := g.m.sendUntilKnown(p, id, func(q *proc, s *shard, epoch uint64) (*reply, error) {
-		return s.resolveOutcome(q, epoch, k.lane, k.first(), last)
+		return s.resolveOutcome(q, epoch, k.lane, k.firstSeq(), last)
 	})
 	if err != nil {
 		return nil, errUnknown
@@ -117,7 +117,7 @@ func (g *gateway) resolveOnAllShards(p *proc, k key) (found *reply, err error) {
 	if g.m.broken == SettlesOneShard {
 		ids = ids[:1]
 	}
-	all(p, g.host, ids, func(q *proc, id int) {
+	runConcurrently(p, g.host, ids, func(q *proc, id int) {
 		rep, e := g.resolveOutcome(q, id, k, k.seq-1)
 		switch {
 		case e != nil:
@@ -137,7 +137,7 @@ func (g *gateway) resolveOnAllShards(p *proc, k key) (found *reply, err error) {
 func (g *gateway) autocommit(p *proc, keys []string, expect, request int, k key) (*reply, *gtxn, error) {
 	m := g.m
 	t := g.begin(readCommitted)
-	if k.tried() {
+	if k.isRetry() {
 		if rep, err := g.resolveOnAllShards(p, k); rep != nil || err != nil {
 			return rep, t, err
 		}
@@ -149,7 +149,7 @@ func (g *gateway) autocommit(p *proc, keys []string, expect, request int, k key)
 	if len(shards) == 1 {
 		return g.writeOneShard(p, t, keys, expect, request, k)
 	}
-	m.history.evaluates(request, t.id)
+	m.history.recordEvaluation(request, t.id)
 	st := stmt{expect: expect, claim: keys[len(keys)-1]}
 	if m.chance(500) { // send the Prepare with the statement, as Stmt.commitBundles does
 		first := st
@@ -163,7 +163,7 @@ func (g *gateway) autocommit(p *proc, keys []string, expect, request int, k key)
 		if t = g.begin(readCommitted); m.broken == BundleKeepsID {
 			t.id = id
 		} else {
-			m.history.evaluates(request, t.id)
+			m.history.recordEvaluation(request, t.id)
 		}
 	}
 	found, err := t.write(p, keys, st, true)
@@ -188,9 +188,9 @@ func (g *gateway) writeOneShard(p *proc, t *gtxn, keys []string, expect, request
 	}
 	at := m.shardOf(keys[0])
 	for {
-		m.history.evaluates(request, t.id)
+		m.history.recordEvaluation(request, t.id)
 		st := stmt{id: t.id, keys: keys, expect: expect, claim: keys[len(keys)-1], key: k}
-		rep, err := m.send(p, at, false, func(q *proc, s *shard, epoch uint64) (*reply, error) {
+		rep, err := m.sendWithRetry(p, at, false, func(q *proc, s *shard, epoch uint64) (*reply, error) {
 			st := st
 			st.epoch = epoch
 			return s.autocommit(q, &st)
@@ -206,7 +206,7 @@ func (g *gateway) writeOneShard(p *proc, t *gtxn, keys []string, expect, request
 		if m.now >= p.deadline || !m.calm && m.chance(m.mix.hasty) { // the deadline may pass at just this moment
 			return nil, t, errAborted
 		}
-		k = k.next()
+		k = k.nextEvaluation()
 		t = g.begin(readCommitted)
 	}
 }

@@ -37,11 +37,11 @@ type mixture struct {
 // chooseMixture chooses the mixture for a seed. Most seeds get a little of everything, and some concentrate
 // on the conditions for a rare interleaving.
 func (m *Model) chooseMixture(seed uint64) mixture {
-	x := mixture{slow: 10 + m.rng.IntN(300), blind: 100 + m.rng.IntN(600), astray: 30 + m.rng.IntN(300), think: m.between(0, 12*ms)}
-	x.gap, x.busy, x.clients = m.between(8*ms, 150*ms), 1000*ms, 3+m.rng.IntN(7)
+	x := mixture{slow: 10 + m.rng.IntN(300), blind: 100 + m.rng.IntN(600), astray: 30 + m.rng.IntN(300), think: m.randomBetween(0, 12*ms)}
+	x.gap, x.busy, x.clients = m.randomBetween(8*ms, 150*ms), 1000*ms, 3+m.rng.IntN(7)
 	if m.chance(400) { // a short, intense burst
-		x.think, x.busy, x.clients = m.between(0, ms), 300*ms, 6+m.rng.IntN(8)
-		x.gap = m.between(4*ms, 60*ms)
+		x.think, x.busy, x.clients = m.randomBetween(0, ms), 300*ms, 6+m.rng.IntN(8)
+		x.gap = m.randomBetween(4*ms, 60*ms)
 	}
 	for i := range x.ops {
 		if m.chance(650) {
@@ -55,7 +55,7 @@ func (m *Model) chooseMixture(seed uint64) mixture {
 		}
 	}
 	x.faults[electShard] *= 2
-	x.replicas, x.lossy, x.late, x.lease, x.deaf = 3, m.rng.IntN(40), 20, m.between(80*ms, 600*ms), 300*ms
+	x.replicas, x.lossy, x.late, x.lease, x.deaf = 3, m.rng.IntN(40), 20, m.randomBetween(80*ms, 600*ms), 300*ms
 	x.held, x.refused, x.disk, x.lost = 20, 8, 30, 15
 	x.hasty = 50
 	x.flush, x.trailing = 4+m.rng.IntN(60), m.rng.IntN(30)
@@ -73,12 +73,12 @@ func (m *Model) chooseMixture(seed uint64) mixture {
 	switch seed % 10 {
 	case 0: // long delays between fetching a timestamp and using it
 		m.step = 1
-		x.slow, x.busy, x.clients, x.think, x.gap = 700, 150*ms, 12, m.between(0, 2*ms), 100*ms
+		x.slow, x.busy, x.clients, x.think, x.gap = 700, 150*ms, 12, m.randomBetween(0, 2*ms), 100*ms
 		x.ops = [opKinds]int{append1: 6, conditional: 4, newestRead: 1, wideRead: 1}
 		x.faults = [faultKinds]int{electShard: 1}
 	case 4: // the same, without any faults
 		m.step, m.tick = 1, 50*ms // only fetches advance the timestamps
-		x.slow, x.busy, x.clients, x.think, x.gap = 900, 200*ms, 16, m.between(0, 4*ms), 200*ms
+		x.slow, x.busy, x.clients, x.think, x.gap = 900, 200*ms, 16, m.randomBetween(0, 4*ms), 200*ms
 		x.ops = [opKinds]int{append1: 6, wideRead: 2}
 		x.faults = [faultKinds]int{}
 	case 1: // new leaders that cannot start serving
@@ -87,11 +87,11 @@ func (m *Model) chooseMixture(seed uint64) mixture {
 		x.faults = [faultKinds]int{oracleOutage: 1}
 		x.astray = 500
 	case 2: // reads that look up an outcome while their leader is deposed
-		x.slow, x.blind, x.busy, x.clients, x.gap = 600, 1000, 400*ms, 10, m.between(4*ms, 30*ms)
+		x.slow, x.blind, x.busy, x.clients, x.gap = 600, 1000, 400*ms, 10, m.randomBetween(4*ms, 30*ms)
 		x.ops = [opKinds]int{append1: 4, append2: 2, conditional: 6, wideAppend: 3, newestRead: 5}
 		x.faults = [faultKinds]int{electShard: 1}
 	case 8: // large transactions
-		x.large, x.narrow, x.clients, x.think = 500, 700, 10, m.between(0, 4*ms)
+		x.large, x.narrow, x.clients, x.think = 500, 700, 10, m.randomBetween(0, 4*ms)
 		x.ops[readCommittedBlock] += 8
 		x.ops[newestRead] += 12
 	case 3: // participants that wait a long time for the outcome
@@ -108,11 +108,11 @@ func (m *Model) chooseMixture(seed uint64) mixture {
 
 // directLeaderChanges adjusts a mixture so that leaders change at the most dangerous moments.
 func (m *Model) directLeaderChanges(seed uint64, x *mixture) {
-	x.busy, x.clients, x.think, x.gap = 500*ms, 8, m.between(0, 4*ms), m.between(10*ms, 60*ms)
+	x.busy, x.clients, x.think, x.gap = 500*ms, 8, m.randomBetween(0, 4*ms), m.randomBetween(10*ms, 60*ms)
 	switch seed % 10 {
 	case 5: // the next leader has just installed a Raft snapshot
 		x.replicas, x.flush, x.trailing, x.deaf, x.blind = 3, 2, 0, 50*ms, 800
-		x.late, x.astray, x.hasty, x.gap = 300, 600, 700, m.between(20*ms, 60*ms)
+		x.late, x.astray, x.hasty, x.gap = 300, 600, 700, m.randomBetween(20*ms, 60*ms)
 		x.ops = [opKinds]int{append1: 8, keyedAppend: 2, conditional: 1, newestRead: 1}
 		x.faults = [faultKinds]int{lag: 5, transferShard: 1}
 		x.moments = [momentKinds]int{onInstall: 900, onDenial: 700}

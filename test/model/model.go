@@ -56,7 +56,7 @@ func Run(seed uint64, broken Rule, trace bool) Result {
 	m.build()
 	defer m.stop()
 	busy, settled := m.mix.busy, m.mix.busy+2500*ms
-	m.faults(busy)
+	m.scheduleFaults(busy)
 	clients := m.mix.clients
 	m.left = clients
 	for range clients {
@@ -65,12 +65,12 @@ func Run(seed uint64, broken Rule, trace bool) Result {
 			m.left--
 		})
 	}
-	for m.next(busy) {
+	for m.runNextEvent(busy) {
 	}
-	m.heal()
-	for m.next(settled) {
+	m.healFaults()
+	for m.runNextEvent(settled) {
 	}
-	for late := settled + 300*ms; !m.replicasCaughtUp() && m.next(late); {
+	for late := settled + 300*ms; !m.replicasCaughtUp() && m.runNextEvent(late); {
 	}
 	if m.violated == nil {
 		m.checkFinalState()
@@ -86,7 +86,7 @@ func Run(seed uint64, broken Rule, trace bool) Result {
 func (m *Model) build() {
 	m.meta = &membership{m: m, bound: m.step}
 	for i := range 2 {
-		o := &oracle{g: m.meta, host: &host{name: fmt.Sprintf("oracle %d", i), up: true}, skew: m.between(0, 60*ms)}
+		o := &oracle{g: m.meta, host: &host{name: fmt.Sprintf("oracle %d", i), up: true}, skew: m.randomBetween(0, 60*ms)}
 		m.meta.reps = append(m.meta.reps, o)
 	}
 	m.meta.elect(0)
@@ -113,7 +113,7 @@ func (m *Model) build() {
 func (r *replica) start() {
 	r.oracle = &oracleClient{m: r.m, host: r.host}
 	r.shard = newShard(r.m, r)
-	r.m.spawn(r.host, 1<<60, r.shard.janitor)
+	r.m.spawn(r.host, 1<<60, r.shard.runJanitor)
 	r.leader = nobody
 	r.resetElectionTimer()
 	r.tick()
@@ -122,14 +122,14 @@ func (r *replica) start() {
 func (g *gateway) start() {
 	g.oracle = &oracleClient{m: g.m, host: g.host}
 	g.open = map[int]*gtxn{}
-	g.m.spawn(g.host, 1<<60, g.renew)
+	g.m.spawn(g.host, 1<<60, g.renewLeases)
 }
 
 // shardOf returns the shard of a key. Keys alternate between the shards.
 func (m *Model) shardOf(key string) int { return idOf(key) % shardCount }
 
-// snapshots returns the timestamps of reads in progress.
-func (m *Model) snapshots() []uint64 {
+// activeReadTimestamps returns the timestamps of reads in progress.
+func (m *Model) activeReadTimestamps() []uint64 {
 	var held []uint64
 	for _, ts := range m.reading {
 		held = append(held, ts)
@@ -137,8 +137,8 @@ func (m *Model) snapshots() []uint64 {
 	return held
 }
 
-// heal ends all faults.
-func (m *Model) heal() {
+// healFaults ends all faults.
+func (m *Model) healFaults() {
 	m.calm, m.meta.outage = true, 0
 	m.net.cuts = map[[2]*host]Time{}
 	for _, o := range m.meta.reps {
@@ -164,7 +164,7 @@ func (m *Model) replicasCaughtUp() bool {
 	for _, g := range m.groups {
 		l := g.currentLeader()
 		for _, r := range g.reps {
-			if l == nil || r.st.index != l.last() {
+			if l == nil || r.st.index != l.lastIndex() {
 				return false
 			}
 		}
@@ -175,29 +175,29 @@ func (m *Model) replicasCaughtUp() bool {
 // checkFinalState checks that no transaction is left undecided and that the replicas agree.
 func (m *Model) checkFinalState() {
 	if m.left > 0 {
-		m.violate("%d clients still wait", m.left)
+		m.recordViolation("%d clients still wait", m.left)
 	}
 	if !m.replicasCaughtUp() {
-		m.violate("the replicas of a shard do not agree in the end")
+		m.recordViolation("the replicas of a shard do not agree in the end")
 		return
 	}
 	for _, g := range m.groups {
 		s := g.currentLeader().shard
 		switch {
 		case !s.ready:
-			m.violate("shard %d has no ready leader", g.id)
+			m.recordViolation("shard %d has no ready leader", g.id)
 		case len(s.prepared) > 0:
-			m.violate("shard %d still has %d undecided transactions", g.id, len(s.prepared))
+			m.recordViolation("shard %d still has %d undecided transactions", g.id, len(s.prepared))
 		case len(s.r.st.areas) > 0:
-			m.violate("shard %d still has %d areas", g.id, len(s.r.st.areas))
+			m.recordViolation("shard %d still has %d areas", g.id, len(s.r.st.areas))
 		case len(s.locks) > 0:
-			m.violate("shard %d still has %d locks", g.id, len(s.locks))
+			m.recordViolation("shard %d still has %d locks", g.id, len(s.locks))
 		}
 		for _, r := range g.reps {
 			// An injected bug must be visible to clients, so a mere difference between replicas does
 			// not count as detecting it.
 			if m.broken == None && !r.st.equal(s.r.st) {
-				m.violate("replicas %d and %d of shard %d differ", r.i, s.r.i, g.id)
+				m.recordViolation("replicas %d and %d of shard %d differ", r.i, s.r.i, g.id)
 			}
 		}
 	}

@@ -29,26 +29,26 @@ type wire struct {
 	cuts map[[2]*host]Time // the time until which each link is partitioned
 }
 
-func (m *Model) cut(a, b *host, until Time) {
+func (m *Model) cutLink(a, b *host, until Time) {
 	m.net.cuts[[2]*host{a, b}], m.net.cuts[[2]*host{b, a}] = until, until
 }
 
-// delay returns a message's random latency, or -1 if the message is lost.
-func (m *Model) delay(from, to *host) Time {
+// messageDelay returns a message's random latency, or -1 if the message is lost.
+func (m *Model) messageDelay(from, to *host) Time {
 	if m.net.cuts[[2]*host{from, to}] > m.now {
 		return -1
 	}
 	switch n := m.rng.IntN(1000); {
 	case m.calm:
-		return m.between(100*us, 300*us)
+		return m.randomBetween(100*us, 300*us)
 	case n < m.mix.lost:
 		return -1
 	case n < m.mix.lost+m.mix.late:
-		return m.between(ms, 280*ms) // long after the sender has timed out
+		return m.randomBetween(ms, 280*ms) // long after the sender has timed out
 	case n < m.mix.lost+m.mix.late+95:
-		return m.between(ms, 20*ms)
+		return m.randomBetween(ms, 20*ms)
 	}
-	return m.between(100*us, 1200*us)
+	return m.randomBetween(100*us, 1200*us)
 }
 
 // requestLife is the maximum age at which a request is still evaluated.
@@ -60,18 +60,18 @@ func (m *Model) call(p *proc, to *host, twice bool, f func(q *proc) (any, error)
 	answer := &signal{}
 	life := min(p.deadline, m.now+requestLife)
 	deliver := func() {
-		d := m.delay(p.host, to)
+		d := m.messageDelay(p.host, to)
 		if d < 0 {
 			return
 		}
-		m.at(m.now+d, func() {
+		m.scheduleAt(m.now+d, func() {
 			if m.now > life {
 				return
 			}
 			m.spawn(to, life, func(q *proc) {
 				val, err := f(q)
-				if back := m.delay(to, p.host); back >= 0 {
-					m.at(m.now+back, func() { answer.fire(val, err) })
+				if back := m.messageDelay(to, p.host); back >= 0 {
+					m.scheduleAt(m.now+back, func() { answer.fire(val, err) })
 				}
 			})
 		})
@@ -92,5 +92,5 @@ func (m *Model) responseTimeout() Time {
 	if m.calm {
 		return 2000 * ms
 	}
-	return m.between(10*ms, 120*ms)
+	return m.randomBetween(10*ms, 120*ms)
 }

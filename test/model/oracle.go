@@ -25,8 +25,8 @@ type oracle struct {
 
 const boundWindow = 60 * ms
 
-// clock returns the member's clock as a timestamp, like tso.FromTime.
-func (o *oracle) clock() uint64 { return o.g.m.inTime(o.g.m.now + o.skew) }
+// clockTimestamp returns the member's clock as a timestamp, like tso.FromTime.
+func (o *oracle) clockTimestamp() uint64 { return o.g.m.inTime(o.g.m.now + o.skew) }
 
 // inTime converts a duration to the amount by which the clock advances timestamps.
 func (m *Model) inTime(d Time) uint64 { return uint64(max(0, d)/m.tick) * m.step }
@@ -38,19 +38,19 @@ func (g *membership) elect(i int) {
 	term, now := g.term, g.reps[i]
 	g.m.trace("oracle %d leads term %d", i, term)
 	if old != now {
-		d := g.m.between(0, 20*ms)
+		d := g.m.randomBetween(0, 20*ms)
 		if g.m.chance(g.m.mix.blind) {
-			d = g.m.between(0, 400*ms)
+			d = g.m.randomBetween(0, 400*ms)
 		}
 		gen := old.host.gen
-		g.m.at(g.m.now+d, func() {
+		g.m.scheduleAt(g.m.now+d, func() {
 			if old.host.gen == gen && old.heard < term {
 				old.leads, old.heard = false, term
 			}
 		})
 	}
 	gen := now.host.gen
-	g.m.at(g.m.now+g.m.between(0, 5*ms), func() {
+	g.m.scheduleAt(g.m.now+g.m.randomBetween(0, 5*ms), func() {
 		if now.host.gen == gen && now.heard < term {
 			now.leads, now.heard = true, term
 		}
@@ -66,9 +66,9 @@ func (o *oracle) fetch(p *proc, n uint64) (uint64, error) {
 		}
 		term := o.heard
 		if m.broken != FetchUnconfirmed {
-			p.sleep(m.between(0, 150*us))
+			p.sleep(m.randomBetween(0, 150*us))
 			led := o.g.reps[o.g.leader] == o && o.g.term == term && o.host.up
-			p.sleep(m.between(0, 150*us))
+			p.sleep(m.randomBetween(0, 150*us))
 			if !led || !o.leads || o.heard != term {
 				return 0, errNotLeader
 			}
@@ -93,7 +93,7 @@ func (o *oracle) allocate(p *proc, term, size uint64) (first uint64, again bool,
 				o.next = 0
 			}
 		}
-		first = max(o.next, o.clock())
+		first = max(o.next, o.clockTimestamp())
 		if first+size <= o.bound || m.broken == OracleAboveBound {
 			o.next = first + size
 			return first, false, nil
@@ -112,8 +112,8 @@ func (o *oracle) raiseBound(from uint64) {
 	g, m := o.g, o.g.m
 	done := &signal{}
 	o.raising = done
-	term, bound, gen := o.term, max(from, o.clock())+m.inTime(boundWindow), o.host.gen
-	m.at(m.now+m.between(100*us, 800*us), func() {
+	term, bound, gen := o.term, max(from, o.clockTimestamp())+m.inTime(boundWindow), o.host.gen
+	m.scheduleAt(m.now+m.randomBetween(100*us, 800*us), func() {
 		err := errNotLeader
 		if g.reps[g.leader] == o && g.term == term && o.host.gen == gen {
 			g.bound = max(g.bound, bound)
@@ -188,7 +188,7 @@ func (c *oracleClient) requestTimestamps(p *proc, n uint64) (uint64, error) {
 			c.m.issued = max(c.m.issued, v.(uint64)+(n-1)*c.m.step)
 			return v.(uint64), nil
 		}
-		p.sleep(c.m.between(ms, 5*ms))
+		p.sleep(c.m.randomBetween(ms, 5*ms))
 	}
 	return 0, err
 }

@@ -13,20 +13,20 @@ func (s *shard) answerOrphan(e *entry, applied bool, err error) {
 	}
 	switch {
 	case err == nil && applied:
-		s.answer(e, nil)
+		s.respondToOrphan(e, nil)
 	case err == nil:
-		s.answer(e, errNotLeader)
+		s.respondToOrphan(e, errNotLeader)
 	case err != errUnknown:
-		s.answer(e, err)
+		s.respondToOrphan(e, err)
 	case s.m.broken == UnknownIsSafe:
-		s.answer(e, errNotLeader)
+		s.respondToOrphan(e, errNotLeader)
 	default:
-		s.r.at(s.m.now+orphanFor, func() { s.answer(e, errUnknown) })
+		s.r.scheduleAt(s.m.now+orphanFor, func() { s.respondToOrphan(e, errUnknown) })
 	}
 }
 
-// answer responds to the commands of an orphan, at most once.
-func (s *shard) answer(e *entry, err error) {
+// respondToOrphan responds to the commands of an orphan, at most once.
+func (s *shard) respondToOrphan(e *entry, err error) {
 	if i := slices.Index(s.orphans, e); i >= 0 {
 		s.orphans = slices.Delete(s.orphans, i, i+1)
 		e.fail(err)
@@ -42,11 +42,11 @@ func (s *shard) settleOrphans(d completion) {
 	for _, e := range slices.Clone(s.orphans) {
 		switch {
 		case e.run == d.run && e.number == d.number:
-			s.answer(e, nil)
+			s.respondToOrphan(e, nil)
 		case d.run.after(e.run) && s.m.broken == OvertakenAccepted:
-			s.answer(e, nil)
+			s.respondToOrphan(e, nil)
 		case d.run.after(e.run):
-			s.answer(e, errNotLeader)
+			s.respondToOrphan(e, errNotLeader)
 		}
 	}
 }
@@ -61,11 +61,11 @@ func (s *shard) resetAfterSnapshot() {
 	for _, e := range slices.Clone(s.orphans) {
 		switch {
 		case e.run == st.run && e.number <= st.number:
-			s.answer(e, nil)
+			s.respondToOrphan(e, nil)
 		case st.run.after(e.run) && s.m.broken == InstallProvesLoss:
-			s.answer(e, errNotLeader)
+			s.respondToOrphan(e, errNotLeader)
 		case st.run.after(e.run):
-			s.answer(e, errUnknown)
+			s.respondToOrphan(e, errUnknown)
 		}
 	}
 }

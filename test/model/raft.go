@@ -79,7 +79,7 @@ type peer struct {
 	heard       Time
 }
 
-func (r *replica) last() int { return r.base + len(r.log) }
+func (r *replica) lastIndex() int { return r.base + len(r.log) }
 
 func (r *replica) termAt(at int) uint64 {
 	if at == r.base {
@@ -88,23 +88,23 @@ func (r *replica) termAt(at int) uint64 {
 	return r.log[at-r.base-1].term
 }
 
-// quorum reports whether n replicas are a majority.
-func (g *group) quorum(n int) bool { return 2*n > len(g.reps) }
+// isQuorum reports whether n replicas are a majority.
+func (g *group) isQuorum(n int) bool { return 2*n > len(g.reps) }
 
-// at schedules f on the replica's process. f does not run if the process crashes first.
-func (r *replica) at(t Time, f func()) {
+// scheduleAt schedules f on the replica's process. f does not run if the process crashes first.
+func (r *replica) scheduleAt(t Time, f func()) {
 	gen := r.host.gen
 	var run func()
 	run = func() {
 		switch {
 		case r.host.gen != gen:
 		case r.host.paused > r.m.now:
-			r.m.at(r.host.paused, run)
+			r.m.scheduleAt(r.host.paused, run)
 		default:
 			f()
 		}
 	}
-	r.m.at(t, run)
+	r.m.scheduleAt(t, run)
 }
 
 // send delivers a message to another replica, or loses it.
@@ -113,17 +113,17 @@ func (r *replica) send(to int, f func(x *replica)) {
 	if r.disconnectedUntil > m.now || m.net.cuts[[2]*host{r.host, x.host}] > m.now {
 		return
 	}
-	d := m.between(50*us, 400*us)
+	d := m.randomBetween(50*us, 400*us)
 	switch n := m.rng.IntN(1000); {
 	case m.calm:
 	case n < m.mix.lossy:
 		return
 	case n < 2*m.mix.lossy:
-		d = m.between(ms, 20*ms)
+		d = m.randomBetween(ms, 20*ms)
 	}
-	m.at(m.now+d, func() {
+	m.scheduleAt(m.now+d, func() {
 		if x.host.up && x.disconnectedUntil <= m.now {
-			x.at(m.now, func() { f(x) })
+			x.scheduleAt(m.now, func() { f(x) })
 		}
 	})
 }
@@ -131,12 +131,12 @@ func (r *replica) send(to int, f func(x *replica)) {
 // onDisk calls f once everything written so far is durable.
 func (r *replica) onDisk(f func()) {
 	m := r.m
-	d := m.between(40*us, 250*us)
+	d := m.randomBetween(40*us, 250*us)
 	if !m.calm && m.chance(m.mix.disk) {
-		d = m.between(ms, 20*ms)
+		d = m.randomBetween(ms, 20*ms)
 	}
 	r.busy = max(r.busy, m.now) + d
-	r.at(r.busy, f)
+	r.scheduleAt(r.busy, f)
 }
 
 // tick runs Raft's heartbeat and election timers.
@@ -152,8 +152,8 @@ func (r *replica) tick() {
 				n++
 			}
 		}
-		if !r.g.quorum(n) {
-			r.follow(r.term, nobody)
+		if !r.g.isQuorum(n) {
+			r.becomeFollower(r.term, nobody)
 			break
 		}
 		r.replicate(true)
@@ -163,27 +163,27 @@ func (r *replica) tick() {
 	if m.calm {
 		d *= 2
 	}
-	r.at(m.now+d, r.tick)
+	r.scheduleAt(m.now+d, r.tick)
 }
 
 // resetElectionTimer resets the election timer after contact with a leader or candidate.
 func (r *replica) resetElectionTimer() {
-	r.contact, r.electionTimeout = r.m.now, r.m.between(60*ms, 140*ms)
+	r.contact, r.electionTimeout = r.m.now, r.m.randomBetween(60*ms, 140*ms)
 }
 
 // campaign starts an election.
 func (r *replica) campaign() {
-	r.follow(r.term+1, nobody)
+	r.becomeFollower(r.term+1, nobody)
 	r.role, r.vote, r.votes = candidate, r.i, 1
 	r.resetElectionTimer()
-	term, last := r.term, r.last()
+	term, last := r.term, r.lastIndex()
 	lastTerm := r.termAt(last)
 	r.onDisk(func() {
 		if r.term != term || r.role != candidate {
 			return
 		}
-		if r.g.quorum(r.votes) {
-			r.win()
+		if r.g.isQuorum(r.votes) {
+			r.becomeLeader()
 		}
 		for i := range r.g.reps {
 			if i != r.i {
@@ -196,9 +196,9 @@ func (r *replica) campaign() {
 // handleVoteRequest handles a RequestVote message.
 func (r *replica) handleVoteRequest(from int, term uint64, last int, lastTerm uint64) {
 	if term > r.term {
-		r.follow(term, nobody)
+		r.becomeFollower(term, nobody)
 	}
-	mine := r.last()
+	mine := r.lastIndex()
 	stale := lastTerm < r.termAt(mine) || lastTerm == r.termAt(mine) && last < mine
 	grant := term == r.term && (r.vote == nobody || r.vote == from || r.m.broken == VotesTwice) && (!stale || r.m.broken == OldLogElected)
 	if grant {
@@ -214,76 +214,76 @@ func (r *replica) handleVoteRequest(from int, term uint64, last int, lastTerm ui
 func (r *replica) handleVote(sent, term uint64, granted bool) {
 	switch {
 	case term > r.term:
-		r.follow(term, nobody)
+		r.becomeFollower(term, nobody)
 	case granted && r.role == candidate && r.term == sent:
-		if r.votes++; r.g.quorum(r.votes) {
-			r.win()
+		if r.votes++; r.g.isQuorum(r.votes) {
+			r.becomeLeader()
 		}
 	}
 }
 
-// win makes the replica the leader and appends a no-op entry.
-func (r *replica) win() {
+// becomeLeader makes the replica the leader and appends a no-op entry.
+func (r *replica) becomeLeader() {
 	r.role, r.leader = leader, r.i
-	r.m.trace("shard %d: replica %d leads term %d, log %d, commit %d", r.g.id, r.i, r.term, r.last(), r.commit)
+	r.m.trace("shard %d: replica %d leads term %d, log %d, commit %d", r.g.id, r.i, r.term, r.lastIndex(), r.commit)
 	r.m.history.stats.Elections++
 	r.peers = make([]peer, len(r.g.reps))
 	for i := range r.peers {
-		r.peers[i] = peer{next: r.last() + 1, heard: r.m.now}
+		r.peers[i] = peer{next: r.lastIndex() + 1, heard: r.m.now}
 	}
 	r.noop = r.append(nil).at
-	r.won()
+	r.onElectionWon()
 }
 
-// follow makes the replica a follower, and clears its vote if the term is new.
-func (r *replica) follow(term uint64, whom int) {
+// becomeFollower makes the replica a follower, and clears its vote if the term is new.
+func (r *replica) becomeFollower(term uint64, whom int) {
 	if term > r.term {
 		r.term, r.vote = term, nobody
 	}
 	was := r.role
 	r.role, r.leader = follower, whom
 	if was == leader {
-		r.deposed()
+		r.onLeadershipLost()
 	}
 }
 
 // append appends an entry to the leader's log.
 func (r *replica) append(e *entry) *logEntry {
-	le := &logEntry{at: r.last() + 1, term: r.term, entry: e}
+	le := &logEntry{at: r.lastIndex() + 1, term: r.term, entry: e}
 	r.log = append(r.log, le)
-	r.store()
+	r.persistLog()
 	return le
 }
 
-// store makes the leader's log durable, and only then replicates it.
-func (r *replica) store() {
+// persistLog makes the leader's log durable, and only then replicates it.
+func (r *replica) persistLog() {
 	if r.storing {
 		return
 	}
 	r.storing = true
-	n := r.last()
+	n := r.lastIndex()
 	term := r.termAt(n)
 	r.onDisk(func() {
 		r.storing = false
-		r.stored(n, term)
+		r.markDurable(n, term)
 		if r.role != leader {
 			return
 		}
-		r.advance()
+		r.advanceCommit()
 		r.replicate(false)
-		if r.last() > r.synced {
-			r.store()
+		if r.lastIndex() > r.synced {
+			r.persistLog()
 		}
 	})
 }
 
-// stored records that the log is durable up to index n, unless that entry has since been replaced.
-func (r *replica) stored(n int, term uint64) {
-	if n > r.synced && n <= r.last() && r.termAt(n) == term {
+// markDurable records that the log is durable up to index n, unless that entry has since been replaced.
+func (r *replica) markDurable(n int, term uint64) {
+	if n > r.synced && n <= r.lastIndex() && r.termAt(n) == term {
 		r.synced = n
 	}
 	if r.st.index < r.commit {
-		r.at(r.m.now, r.catchUp)
+		r.scheduleAt(r.m.now, r.catchUp)
 	}
 }
 
@@ -324,16 +324,16 @@ func (r *replica) handleAppend(from int, term uint64, prev int, prevTerm uint64,
 	reply := func(ok bool, n int) {
 		r.send(from, func(x *replica) { x.handleAppendReply(r.i, term, term, ok, n) })
 	}
-	if prev > r.last() || prev >= r.base && r.termAt(prev) != prevTerm {
-		reply(false, min(r.last(), prev-1))
+	if prev > r.lastIndex() || prev >= r.base && r.termAt(prev) != prevTerm {
+		reply(false, min(r.lastIndex(), prev-1))
 		return
 	}
 	n := prev + len(es)
 	for _, le := range es {
-		if le.at <= r.base || le.at <= r.last() && r.termAt(le.at) == le.term {
+		if le.at <= r.base || le.at <= r.lastIndex() && r.termAt(le.at) == le.term {
 			continue
 		}
-		if le.at <= r.last() {
+		if le.at <= r.lastIndex() {
 			r.truncateLog(le.at - 1)
 		}
 		r.log = append(r.log, le)
@@ -343,7 +343,7 @@ func (r *replica) handleAppend(from int, term uint64, prev int, prevTerm uint64,
 			return
 		}
 		if n > r.base {
-			r.stored(n, r.termAt(n))
+			r.markDurable(n, r.termAt(n))
 		}
 		r.commitTo(min(commit, n))
 		reply(true, n)
@@ -370,7 +370,7 @@ func (r *replica) acceptLeader(from int, term uint64) bool {
 		r.send(from, func(x *replica) { x.handleAppendReply(r.i, term, mine, false, 0) })
 		return false
 	}
-	r.follow(term, from)
+	r.becomeFollower(term, from)
 	r.resetElectionTimer()
 	return true
 }
@@ -378,7 +378,7 @@ func (r *replica) acceptLeader(from int, term uint64) bool {
 // truncateLog truncates the log after index n, removing entries that conflict with the leader's.
 func (r *replica) truncateLog(n int) {
 	if n < r.commit {
-		r.m.violate("shard %d: replica %d loses entry %d, of %d that are committed", r.g.id, r.i, n+1, r.commit)
+		r.m.recordViolation("shard %d: replica %d loses entry %d, of %d that are committed", r.g.id, r.i, n+1, r.commit)
 		return
 	}
 	r.log = slices.Clone(r.log[:n-r.base])
@@ -390,7 +390,7 @@ func (r *replica) truncateLog(n int) {
 func (r *replica) handleAppendReply(i int, sent, term uint64, ok bool, n int) {
 	switch {
 	case term > r.term:
-		r.follow(term, nobody)
+		r.becomeFollower(term, nobody)
 		return
 	case r.role != leader || r.term != sent:
 		return
@@ -404,13 +404,13 @@ func (r *replica) handleAppendReply(i int, sent, term uint64, ok bool, n int) {
 	}
 	x.match = max(x.match, n)
 	x.next = x.match + 1
-	r.advance()
+	r.advanceCommit()
 	r.sendEntries(i, false)
 }
 
-// advance commits the entries that are durable on a quorum, once they include an entry from the
+// advanceCommit commits the entries that are durable on a quorum, once they include an entry from the
 // leader's own term.
-func (r *replica) advance() {
+func (r *replica) advanceCommit() {
 	has := make([]int, 0, len(r.peers))
 	for i := range r.peers {
 		if i == r.i {
@@ -435,11 +435,11 @@ func (r *replica) commitTo(n int) {
 	}
 	r.commit = n
 	m := r.m
-	d := m.between(20*us, 100*us)
+	d := m.randomBetween(20*us, 100*us)
 	if !m.calm && m.chance(30) {
-		d = m.between(ms, 20*ms)
+		d = m.randomBetween(ms, 20*ms)
 	}
-	r.at(m.now+d, r.catchUp)
+	r.scheduleAt(m.now+d, r.catchUp)
 }
 
 // crash stops the process for d. Some or all of its unsynced log is lost.
@@ -448,10 +448,10 @@ func (r *replica) crash(d Time) {
 		return
 	}
 	r.m.trace("crash of %s", r.host.name)
-	r.m.at(r.m.now+d, r.restart)
+	r.m.scheduleAt(r.m.now+d, r.restart)
 	r.host.up = false
 	r.host.gen++
-	keep := r.synced + r.m.rng.IntN(r.last()-r.synced+1)
+	keep := r.synced + r.m.rng.IntN(r.lastIndex()-r.synced+1)
 	r.log = slices.Clone(r.log[:keep-r.base])
 	r.synced = keep
 	r.role, r.leader, r.votes, r.peers, r.noop, r.storing, r.busy = follower, nobody, 0, nil, 0, false, 0

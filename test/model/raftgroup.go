@@ -37,34 +37,34 @@ func (r *replica) leadership() (leads bool, term uint64) {
 	return false, r.term
 }
 
-// won is called after an election win. Normally it does nothing, because leadership is published
+// onElectionWon is called after an election win. Normally it does nothing, because leadership is published
 // only once an entry of the new term is applied.
-func (r *replica) won() {
+func (r *replica) onElectionWon() {
 	if r.m.broken == ServesUnproven {
-		r.publish(true, r.term)
+		r.publishLeadership(true, r.term)
 	}
 }
 
-// deposed handles the loss of leadership. Proposals that are already in the log have an unknown
+// onLeadershipLost handles the loss of leadership. Proposals that are already in the log have an unknown
 // outcome.
-func (r *replica) deposed() {
+func (r *replica) onLeadershipLost() {
 	for _, w := range r.waiting {
 		w.future.fire(nil, errUnknown)
 	}
 	r.waiting, r.giving, r.noop = nil, 0, 0
-	r.publish(false, r.term)
+	r.publishLeadership(false, r.term)
 }
 
-// publish notifies subscribers of a leadership change, in order and after a delay. It mirrors
+// publishLeadership notifies subscribers of a leadership change, in order and after a delay. It mirrors
 // watcher.publish.
-func (r *replica) publish(leads bool, term uint64) {
+func (r *replica) publishLeadership(leads bool, term uint64) {
 	m := r.m
-	d := m.between(0, 300*us)
+	d := m.randomBetween(0, 300*us)
 	if !m.calm && m.chance(m.mix.blind/4) {
-		d = m.between(0, 20*ms)
+		d = m.randomBetween(0, 20*ms)
 	}
 	r.told = max(r.told, m.now+d)
-	r.at(r.told, func() {
+	r.scheduleAt(r.told, func() {
 		if leads && (r.role != leader || r.term != term) {
 			return // the loss of leadership will be published next
 		}
@@ -82,14 +82,14 @@ func (r *replica) propose(e *entry) *signal {
 		f.fire(nil, errNotLeader)
 		return f
 	}
-	d := m.between(20*us, 150*us)
+	d := m.randomBetween(20*us, 150*us)
 	if !m.calm && m.chance(m.mix.held) {
-		d = m.between(ms, 60*ms)
+		d = m.randomBetween(ms, 60*ms)
 	}
 	r.fifo = max(r.fifo, m.now+d)
-	r.at(r.fifo, func() {
+	r.scheduleAt(r.fifo, func() {
 		if !m.calm && m.chance(m.mix.refused) {
-			r.transfer(nobody)
+			r.transferLeadership(nobody)
 		}
 		if r.role != leader || r.giving > m.now {
 			f.fire(nil, errNotLeader)
@@ -111,7 +111,7 @@ func (r *replica) catchUp() {
 	applied := map[*logEntry]bool{}
 	for r.st.index < n {
 		le := r.log[r.st.index-r.base]
-		first := r.g.applies(le)
+		first := r.g.isFirstApply(le)
 		if le.entry != nil {
 			c := r.st.apply(r.m, r.g, le, first)
 			done = append(done, c)
@@ -120,7 +120,7 @@ func (r *replica) catchUp() {
 		r.st.index, r.st.term = le.at, le.term
 		r.fresh++
 	}
-	r.shard.complete(done)
+	r.shard.completeCommands(done)
 	r.waiting = slices.DeleteFunc(r.waiting, func(w proposal) bool {
 		if w.le.at <= n {
 			w.future.fire(applied[w.le], nil)
@@ -129,7 +129,7 @@ func (r *replica) catchUp() {
 	})
 	if r.noop != 0 && r.noop <= n {
 		r.noop = 0
-		r.publish(true, r.term)
+		r.publishLeadership(true, r.term)
 	}
 	for _, c := range r.changed {
 		c.fire(nil, nil)
@@ -140,14 +140,14 @@ func (r *replica) catchUp() {
 	}
 }
 
-// applies reports whether le is the first entry that any replica applies at its index.
-func (g *group) applies(le *logEntry) bool {
+// isFirstApply reports whether le is the first entry that any replica applies at its index.
+func (g *group) isFirstApply(le *logEntry) bool {
 	if le.at > len(g.applied) {
 		g.applied = append(g.applied, le)
 		return true
 	}
 	if first := g.applied[le.at-1]; first != le {
-		g.m.violate("shard %d: entry %d was applied as of term %d, and as of term %d", g.id, le.at, first.term, le.term)
+		g.m.recordViolation("shard %d: entry %d was applied as of term %d, and as of term %d", g.id, le.at, first.term, le.term)
 	}
 	return false
 }
@@ -163,9 +163,9 @@ func (r *replica) flush() {
 	}
 }
 
-// confirm returns nil if this replica was the leader at some moment after the call, and has applied
+// confirmLeadership returns nil if this replica was the leader at some moment after the call, and has applied
 // everything that was committed at the time of the call. It mirrors Group.Confirm.
-func (r *replica) confirm(p *proc) error {
+func (r *replica) confirmLeadership(p *proc) error {
 	leads, term := r.leadership()
 	if !leads {
 		return errNotLeader
@@ -199,7 +199,7 @@ func (r *replica) confirm(p *proc) error {
 // terms. The round serves all callers that arrived before it began.
 func (r *replica) startConfirmRound() {
 	r.asking = true
-	r.at(r.m.now+r.m.between(0, 100*us), func() {
+	r.scheduleAt(r.m.now+r.m.randomBetween(0, 100*us), func() {
 		round, term, n, over := r.unasked, r.term, 1, false
 		r.unasked = nil
 		end := func(err error) {
@@ -227,32 +227,32 @@ func (r *replica) startConfirmRound() {
 					switch {
 					case t > term:
 						end(errNotLeader)
-					case r.g.quorum(n):
+					case r.g.isQuorum(n):
 						r.sure = r.m.now
 						end(nil)
 					}
 				})
 			})
 		}
-		r.at(r.m.now+30*ms, func() { end(errNotLeader) })
+		r.scheduleAt(r.m.now+30*ms, func() { end(errNotLeader) })
 	})
 }
 
-// transfer starts a leadership transfer. Proposals are rejected until another replica takes over or
+// transferLeadership starts a leadership transfer. Proposals are rejected until another replica takes over or
 // the transfer times out. It mirrors Group.Transfer.
-func (r *replica) transfer(to int) {
+func (r *replica) transferLeadership(to int) {
 	m := r.m
 	if r.role != leader {
 		return
 	}
-	r.giving = m.now + m.between(200*us, 5*ms)
+	r.giving = m.now + m.randomBetween(200*us, 5*ms)
 	if to == nobody || to == r.i {
 		return
 	}
 	m.trace("shard %d: replica %d transfers leadership to %d", r.g.id, r.i, to)
 	term := r.term
-	r.at(m.now+m.between(100*us, ms), func() {
-		if r.role == leader && r.term == term && r.peers[to].match == r.last() {
+	r.scheduleAt(m.now+m.randomBetween(100*us, ms), func() {
+		if r.role == leader && r.term == term && r.peers[to].match == r.lastIndex() {
 			r.send(to, func(x *replica) {
 				if x.term == term {
 					x.campaign()
@@ -284,15 +284,15 @@ func (r *replica) sendSnapshot(i int) {
 	case InstalledWithoutRun:
 		st.run, st.number = run{}, 0
 	}
-	r.at(m.now+m.between(ms, 10*ms), func() {
+	r.scheduleAt(m.now+m.randomBetween(ms, 10*ms), func() {
 		if r.role == leader && r.term == term {
-			r.send(i, func(x *replica) { x.install(r.i, term, st) })
+			r.send(i, func(x *replica) { x.installSnapshot(r.i, term, st) })
 		}
 	})
 }
 
-// install installs a Raft snapshot, as fsm.Restore does, and restarts the log after it.
-func (r *replica) install(from int, term uint64, st *state) {
+// installSnapshot installs a Raft snapshot, as fsm.Restore does, and restarts the log after it.
+func (r *replica) installSnapshot(from int, term uint64, st *state) {
 	if !r.acceptLeader(from, term) {
 		return
 	}
@@ -304,7 +304,7 @@ func (r *replica) install(from int, term uint64, st *state) {
 		if st.index > r.st.index {
 			r.m.trace("shard %d: replica %d installs a Raft snapshot at index %d", r.g.id, r.i, st.index)
 			r.m.history.stats.Installs++
-			if st.index <= r.last() && r.termAt(st.index) == st.term {
+			if st.index <= r.lastIndex() && r.termAt(st.index) == st.term {
 				r.log = slices.Clone(r.log[st.index-r.base:])
 			} else {
 				r.log, r.synced = nil, st.index

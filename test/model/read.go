@@ -12,7 +12,7 @@ func (s *shard) read(p *proc, epoch, ts uint64, keys []string, id, statement int
 	}
 	var own map[string][]int
 	if id != 0 {
-		if err := s.check(epoch); err != nil {
+		if err := s.checkLeaderAndEpoch(epoch); err != nil {
 			return nil, err
 		}
 		tx := s.txns[id]
@@ -30,12 +30,12 @@ func (s *shard) read(p *proc, epoch, ts uint64, keys []string, id, statement int
 	confirmed := false
 	for {
 		if !confirmed && s.m.broken != ReadUnconfirmed {
-			if err := s.r.confirm(p); err != nil {
+			if err := s.r.confirmLeadership(p); err != nil {
 				return nil, err
 			}
 		}
 		confirmed = true
-		view, asked, wait, err := s.pin(p, epoch, ts, keys, own)
+		view, asked, wait, err := s.pinView(p, epoch, ts, keys, own)
 		switch {
 		case err != nil:
 			return nil, err
@@ -74,10 +74,10 @@ func (s *shard) read(p *proc, epoch, ts uint64, keys []string, id, statement int
 	}
 }
 
-// pin tries to build a read's view. It also returns the prepared transactions to ask about, or an
+// pinView tries to build a read's view. It also returns the prepared transactions to ask about, or an
 // entry to wait for. It mirrors reads.pin.
-func (s *shard) pin(p *proc, epoch, ts uint64, keys []string, own map[string][]int) (view map[string][]int, asked []*prepared, wait *signal, err error) {
-	if err := s.check(epoch); err != nil {
+func (s *shard) pinView(p *proc, epoch, ts uint64, keys []string, own map[string][]int) (view map[string][]int, asked []*prepared, wait *signal, err error) {
+	if err := s.checkLeaderAndEpoch(epoch); err != nil {
 		return nil, nil, nil, err
 	}
 	at := ts
@@ -94,14 +94,14 @@ func (s *shard) pin(p *proc, epoch, ts uint64, keys []string, own map[string][]i
 			return nil, nil, c, nil
 		}
 		if s.m.broken == LooksBeforeMaxRead {
-			p.sleep(s.m.between(0, 2*ms))
-			if err := s.check(epoch); err != nil {
+			p.sleep(s.m.randomBetween(0, 2*ms))
+			if err := s.checkLeaderAndEpoch(epoch); err != nil {
 				return nil, nil, nil, err
 			}
 			s.maxRead = max(s.maxRead, ts)
 		}
 	}
-	committed, asked, ending := s.captured(ts, keys)
+	committed, asked, ending := s.examineIntents(ts, keys)
 	if ending != 0 {
 		if c := s.whenApplied(ending); c != nil {
 			return nil, nil, c, nil
@@ -148,9 +148,9 @@ func (s *shard) inFlightBelow(ts uint64) *signal {
 	return s.whenApplied(number)
 }
 
-// captured examines the intents on keys. It returns the versions known to be committed, the
+// examineIntents examines the intents on keys. It returns the versions known to be committed, the
 // transactions whose outcome is needed, and the entry to wait for. It mirrors reads.captured.
-func (s *shard) captured(ts uint64, keys []string) (committed map[string]version, ask []*prepared, ending uint64) {
+func (s *shard) examineIntents(ts uint64, keys []string) (committed map[string]version, ask []*prepared, ending uint64) {
 	if ts == 0 && s.m.broken == NewestOverlooksIntents {
 		return nil, nil, 0
 	}
@@ -161,7 +161,7 @@ func (s *shard) captured(ts uint64, keys []string) (committed map[string]version
 	}
 	for _, pr := range s.preparedInOrder() {
 		if a := pr.tx.area; a != nil && (ts == 0 || ts >= pr.minCommit) && slices.ContainsFunc(keys, func(key string) bool {
-			_, wrote := s.own(pr.tx, key)
+			_, wrote := s.ownWrite(pr.tx, key)
 			return wrote
 		}) {
 			ask = append(ask, pr)
@@ -229,7 +229,7 @@ func (s *shard) checkIssued(p *proc, ts uint64) error {
 	if ts < s.issued+s.m.step {
 		return nil
 	}
-	fresh, err := s.fetch(p)
+	fresh, err := s.fetchTimestamp(p)
 	if err != nil {
 		return err
 	}

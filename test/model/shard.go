@@ -105,7 +105,7 @@ func (s *shard) beginRun(p *proc, term uint64) error {
 	var ts uint64
 	if s.m.broken != LeaderWithoutFetch {
 		p.deadline = s.m.now + 200*ms
-		if ts, err = s.fetch(p); err != nil {
+		if ts, err = s.fetchTimestamp(p); err != nil {
 			return err
 		}
 	}
@@ -177,16 +177,16 @@ func (s *shard) loadLeaderState() {
 	}
 }
 
-// fetch gets a timestamp like Shard.fetch, and then simulates the delay until the shard's mutex is
+// fetchTimestamp gets a timestamp like Shard.fetch, and then simulates the delay until the shard's mutex is
 // acquired.
-func (s *shard) fetch(p *proc) (uint64, error) {
+func (s *shard) fetchTimestamp(p *proc) (uint64, error) {
 	ts, err := s.r.oracle.fetch(p)
 	if err == nil && !s.m.calm {
-		d := s.m.between(0, 200*us)
+		d := s.m.randomBetween(0, 200*us)
 		if s.m.chance(s.m.mix.slow) {
-			d = s.m.between(0, 12*ms)
+			d = s.m.randomBetween(0, 12*ms)
 			if s.m.chance(150) {
-				d = s.m.between(0, 80*ms)
+				d = s.m.randomBetween(0, 80*ms)
 			}
 		}
 		p.sleep(d)
@@ -194,9 +194,9 @@ func (s *shard) fetch(p *proc) (uint64, error) {
 	return ts, err
 }
 
-// check verifies that the replica is a ready leader and that the shard has the given epoch. It
+// checkLeaderAndEpoch verifies that the replica is a ready leader and that the shard has the given epoch. It
 // mirrors leaderState.check.
-func (s *shard) check(epoch uint64) error {
+func (s *shard) checkLeaderAndEpoch(epoch uint64) error {
 	if !s.ready {
 		return errNotLeader
 	}
@@ -206,9 +206,9 @@ func (s *shard) check(epoch uint64) error {
 	return nil
 }
 
-// assign chooses a write timestamp above maxRead. It returns false if the caller must fetch again.
+// assignTimestamp chooses a write timestamp above maxRead. It returns false if the caller must fetch again.
 // It mirrors timestamps.assign.
-func (s *shard) assign(fresh uint64) (uint64, bool) {
+func (s *shard) assignTimestamp(fresh uint64) (uint64, bool) {
 	s.issued = max(s.issued, fresh)
 	if s.m.broken == AssignBelowMaxRead {
 		return fresh, true
@@ -217,9 +217,9 @@ func (s *shard) assign(fresh uint64) (uint64, bool) {
 	return ts, ts < s.issued+s.m.step || s.m.broken == AssignAboveIssued
 }
 
-// open returns the entry that is being filled. Entries are kept small so that a leader epoch has
+// openEntry returns the entry that is being filled. Entries are kept small so that a leader epoch has
 // many. It mirrors proposer.open.
-func (s *shard) open() *entry {
+func (s *shard) openEntry() *entry {
 	if n := len(s.queue); n > 0 && len(s.queue[n-1].cmds) < 3 {
 		return s.queue[n-1]
 	}
@@ -229,17 +229,17 @@ func (s *shard) open() *entry {
 	return e
 }
 
-// set adds a write to e and makes it a pending write. It mirrors proposer.set and
+// addWrite adds a write to e and makes it a pending write. It mirrors proposer.set and
 // proposer.setSystem.
-func (s *shard) set(e *entry, key string, ts uint64, val any) {
+func (s *shard) addWrite(e *entry, key string, ts uint64, val any) {
 	w := write{key, ts, val}
 	e.writes = append(e.writes, w)
 	e.keys = append(e.keys, key)
 	s.pending[key] = pendingWrite{w, e.number}
 }
 
-// stamp records that e writes at ts. It mirrors proposer.stamp.
-func (s *shard) stamp(e *entry, ts uint64) {
+// stampEntry records that e writes at ts. It mirrors proposer.stamp.
+func (s *shard) stampEntry(e *entry, ts uint64) {
 	if e.minTS == 0 || ts < e.minTS {
 		e.minTS = ts
 	}
@@ -262,7 +262,7 @@ func (s *shard) startProposing() {
 	}
 	s.proposing = true
 	s.m.spawn(s.r.host, 1<<60, func(p *proc) {
-		p.sleep(s.m.between(0, 60*us))
+		p.sleep(s.m.randomBetween(0, 60*us))
 		s.proposing = false
 		for len(s.queue) > 0 && len(s.flying) < maxInFlight {
 			e := s.queue[0]
@@ -349,7 +349,7 @@ func (s *shard) endRun(err error) {
 		for _, tx := range s.txns {
 			tx.lost = true
 		}
-		s.locks.fail()
+		s.locks.failWaiters()
 	}
 	s.clear()
 	switch s.m.broken {
@@ -370,8 +370,8 @@ func (e *entry) fail(err error) {
 	e.cmds = nil
 }
 
-// complete finishes the commands of applied entries. It mirrors proposer.complete.
-func (s *shard) complete(done []completion) {
+// completeCommands finishes the commands of applied entries. It mirrors proposer.complete.
+func (s *shard) completeCommands(done []completion) {
 	s.epoch = s.r.st.epoch
 	for _, d := range done {
 		s.settleOrphans(d)
@@ -403,9 +403,9 @@ func (s *shard) complete(done []completion) {
 	}
 }
 
-// newest returns the newest version of key, from the pending writes or else from the store. dep is
+// newestVersion returns the newest version of key, from the pending writes or else from the store. dep is
 // the entry that must be applied before a response may rely on it. It mirrors eval.newest.
-func (s *shard) newest(key string) (v version, dep uint64) {
+func (s *shard) newestVersion(key string) (v version, dep uint64) {
 	if w, ok := s.pending[key]; ok {
 		return version{w.ts, w.val.([]int)}, w.number
 	}
@@ -419,16 +419,16 @@ func (s *shard) newest(key string) (v version, dep uint64) {
 	return s.overAreas(v, key, 1<<63), dep
 }
 
-// system is like newest, for one of the shard's internal keys. It mirrors eval.system.
-func (s *shard) system(key string) (val any, dep uint64) {
+// systemValue is like newest, for one of the shard's internal keys. It mirrors eval.system.
+func (s *shard) systemValue(key string) (val any, dep uint64) {
 	if w, ok := s.pending[key]; ok {
 		return w.val, w.number
 	}
-	return s.r.st.system(key), 0
+	return s.r.st.systemValue(key), 0
 }
 
-func (s *shard) record(id int) (*record, uint64) {
-	v, dep := s.system(recordKey(id))
+func (s *shard) txnRecord(id int) (*record, uint64) {
+	v, dep := s.systemValue(recordKey(id))
 	r, _ := v.(*record)
 	return r, dep
 }
@@ -481,7 +481,7 @@ func (t lockTable) handOn(key string, l *lock) {
 	w.granted.fire(nil, nil)
 }
 
-func (t lockTable) fail() {
+func (t lockTable) failWaiters() {
 	for _, key := range slices.Sorted(maps.Keys(t)) {
 		for _, w := range t[key].queue {
 			w.granted.fire(nil, errNotLeader)
@@ -494,7 +494,7 @@ func (s *shard) awaitLock(p *proc, tx *txn, key string) error {
 	l := s.locks[key]
 	w := &waiter{tx, &signal{}}
 	l.queue = append(l.queue, w)
-	_, err := p.awaitUntil(w.granted, min(p.deadline, s.m.now+s.m.between(5*ms, 100*ms)))
+	_, err := p.awaitUntil(w.granted, min(p.deadline, s.m.now+s.m.randomBetween(5*ms, 100*ms)))
 	if err == errDeadline {
 		if i := slices.Index(l.queue, w); i >= 0 {
 			l.queue = slices.Delete(l.queue, i, i+1)

@@ -41,8 +41,8 @@ func newSim(seed uint64) *sim {
 	return &sim{rng: rand.New(rand.NewPCG(seed, 0x6d6f64656c)), procs: map[*proc]struct{}{}}
 }
 
-// at schedules an event.
-func (m *sim) at(t Time, run func()) {
+// scheduleAt schedules an event.
+func (m *sim) scheduleAt(t Time, run func()) {
 	m.seq++
 	m.events = append(m.events, event{max(t, m.now), m.seq, run})
 	h := m.events
@@ -58,9 +58,9 @@ func (m *sim) at(t Time, run func()) {
 
 func (e *event) before(o *event) bool { return e.at < o.at || e.at == o.at && e.seq < o.seq }
 
-// next runs the earliest event. It returns false if no event is due by until, or if an invariant
+// runNextEvent runs the earliest event. It returns false if no event is due by until, or if an invariant
 // has been violated.
-func (m *sim) next(until Time) bool {
+func (m *sim) runNextEvent(until Time) bool {
 	h := m.events
 	if m.violated != nil || len(h) == 0 || h[0].at > until {
 		return false
@@ -100,8 +100,8 @@ func (m *sim) stop() {
 // chance returns true with a probability of n per 1000.
 func (m *sim) chance(n int) bool { return m.rng.IntN(1000) < n }
 
-// between returns a time in [a, b].
-func (m *sim) between(a, b Time) Time { return a + m.rng.Int64N(b-a+1) }
+// randomBetween returns a time in [a, b].
+func (m *sim) randomBetween(a, b Time) Time { return a + m.rng.Int64N(b-a+1) }
 
 func (m *sim) trace(format string, args ...any) {
 	if m.keep {
@@ -109,8 +109,8 @@ func (m *sim) trace(format string, args ...any) {
 	}
 }
 
-// violate records the first invariant violation.
-func (m *sim) violate(format string, args ...any) {
+// recordViolation records the first invariant violation.
+func (m *sim) recordViolation(format string, args ...any) {
 	if m.violated == nil {
 		m.violated = fmt.Errorf(format, args...)
 		m.trace("VIOLATION: %v", m.violated)
@@ -160,7 +160,7 @@ func (m *sim) spawn(h *host, deadline Time, f func(p *proc)) {
 		f(p)
 	})
 	m.procs[p] = struct{}{}
-	m.at(m.now, func() { p.step(0) })
+	m.scheduleAt(m.now, func() { p.step(0) })
 }
 
 func (p *proc) step(token uint64) {
@@ -173,7 +173,7 @@ func (p *proc) step(token uint64) {
 		p.stop()
 		return
 	case p.host.paused > p.m.now:
-		p.m.at(p.host.paused, func() { p.step(token) })
+		p.m.scheduleAt(p.host.paused, func() { p.step(token) })
 		return
 	}
 	p.token++
@@ -192,7 +192,7 @@ func (p *proc) block() {
 
 func (p *proc) sleep(d Time) {
 	token := p.token
-	p.m.at(p.m.now+d, func() { p.step(token) })
+	p.m.scheduleAt(p.m.now+d, func() { p.step(token) })
 	p.block()
 }
 
@@ -222,8 +222,8 @@ func (p *proc) awaitUntil(s *signal, deadline Time) (any, error) {
 	if !s.fired {
 		token := p.token
 		wake := func() { p.step(token) }
-		s.waiters = append(s.waiters, func() { p.m.at(p.m.now, wake) })
-		p.m.at(deadline, wake)
+		s.waiters = append(s.waiters, func() { p.m.scheduleAt(p.m.now, wake) })
+		p.m.scheduleAt(deadline, wake)
 		p.block()
 	}
 	if !s.fired {

@@ -169,7 +169,7 @@ func (s *state) apply(m *Model, g *group, le *logEntry, first bool) completion {
 			s.versions[w.key] = append(s.versions[w.key], version{w.ts, v})
 		case *mark:
 			if first && v.minCommit <= v.served {
-				m.violate("shard %d promises transaction %d to commit from %d on, and has served a read at %d", g.id, id, v.minCommit, v.served)
+				m.recordViolation("shard %d promises transaction %d to commit from %d on, and has served a read at %d", g.id, id, v.minCommit, v.served)
 			}
 			s.marks[id] = v
 		case *record:
@@ -199,8 +199,8 @@ func (s *state) apply(m *Model, g *group, le *logEntry, first bool) completion {
 	return completion{e.run, e.number, true}
 }
 
-// system returns the value of one of the shard's internal keys.
-func (s *state) system(key string) any {
+// systemValue returns the value of one of the shard's internal keys.
+func (s *state) systemValue(key string) any {
 	id := idOf(key)
 	switch key[0] {
 	case 'r':
@@ -222,8 +222,8 @@ func (s *state) get(key string, ts uint64) version {
 	return best
 }
 
-// collect removes all versions at or below the horizon except the newest. It mirrors Shard.Collect.
-func (s *state) collect(horizon uint64) {
+// collectGarbage removes all versions at or below the horizon except the newest. It mirrors Shard.Collect.
+func (s *state) collectGarbage(horizon uint64) {
 	for key, vs := range s.versions {
 		keep := vs[:0:0]
 		for i, v := range vs {

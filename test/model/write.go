@@ -21,8 +21,8 @@ type stmt struct {
 	bundle   bool // never wait for a lock, and also prepare unless on the primary shard
 }
 
-// refuses reports whether a value fails the statement's condition.
-func (st *stmt) refuses(key string, val []int) bool {
+// failsCondition reports whether a value fails the statement's condition.
+func (st *stmt) failsCondition(key string, val []int) bool {
 	return key == st.claim && st.expect >= 0 && len(val) != st.expect
 }
 
@@ -53,7 +53,7 @@ type txn struct {
 	area       *area
 }
 
-func appended(val []int, id int) []int { return append(slices.Clip(val), id) }
+func appendID(val []int, id int) []int { return append(slices.Clip(val), id) }
 
 // autocommit executes a statement in one step. If a row is locked, it falls back to an implicit
 // transaction. It mirrors statement.autocommit.
@@ -62,7 +62,7 @@ func (s *shard) autocommit(p *proc, st *stmt) (*reply, error) {
 		return nil, errSettled
 	}
 	for {
-		fresh, err := s.fetch(p)
+		fresh, err := s.fetchTimestamp(p)
 		if err != nil {
 			return nil, err
 		}
@@ -77,7 +77,7 @@ func (s *shard) autocommit(p *proc, st *stmt) (*reply, error) {
 			return nil, waitErr
 		}
 		if judged && !wrote && s.m.broken != CheckUnconfirmed {
-			if confirmErr := s.r.confirm(p); confirmErr != nil {
+			if confirmErr := s.r.confirmLeadership(p); confirmErr != nil {
 				return nil, confirmErr
 			}
 		}
@@ -88,33 +88,33 @@ func (s *shard) autocommit(p *proc, st *stmt) (*reply, error) {
 // evaluate makes one attempt to evaluate an autocommit statement and queue its writes. It mirrors
 // statement.evaluate.
 func (s *shard) evaluate(p *proc, st *stmt, fresh uint64) (r *reply, cmd *signal, wrote, again, judged bool, err error) {
-	if err := s.check(st.epoch); err != nil {
+	if err := s.checkLeaderAndEpoch(st.epoch); err != nil {
 		return nil, nil, false, false, false, err
 	}
-	ts, ok := s.assign(fresh)
+	ts, ok := s.assignTimestamp(fresh)
 	if !ok {
 		return nil, nil, false, true, false, nil
 	}
 	if s.m.broken == WriteSeesMaxReadFirst {
-		p.sleep(s.m.between(0, 300*us))
-		if err := s.check(st.epoch); err != nil {
+		p.sleep(s.m.randomBetween(0, 300*us))
+		if err := s.checkLeaderAndEpoch(st.epoch); err != nil {
 			return nil, nil, false, false, false, err
 		}
 	}
-	if err := s.admit(st.key); err != nil {
+	if err := s.admitKey(st.key); err != nil {
 		return nil, nil, false, false, false, err
 	}
 	var dep uint64
 	r = &reply{commit: ts, fresh: fresh, id: st.id, found: map[string][]int{}}
 	writes := map[string][]int{}
 	for _, key := range st.keys {
-		if s.locked(nil, key) {
+		if s.isLocked(nil, key) {
 			return nil, nil, false, false, false, errBlocked
 		}
-		v, d := s.newest(key)
+		v, d := s.newestVersion(key)
 		dep = max(dep, d)
 		r.found[key] = v.val
-		if st.refuses(key, v.val) {
+		if st.failsCondition(key, v.val) {
 			// A failed check counts as a read, so later writes must get a higher timestamp.
 			if s.m.broken != CheckIsNoRead {
 				s.maxRead = max(s.maxRead, fresh)
@@ -122,13 +122,13 @@ func (s *shard) evaluate(p *proc, st *stmt, fresh uint64) (r *reply, cmd *signal
 			r.commit = 0
 			return r, s.whenApplied(dep), false, false, true, errCheck
 		}
-		writes[key] = appended(v.val, st.id)
+		writes[key] = appendID(v.val, st.id)
 	}
-	e := s.open()
+	e := s.openEntry()
 	for _, key := range st.keys {
-		s.set(e, key, ts, writes[key])
+		s.addWrite(e, key, ts, writes[key])
 	}
-	s.stamp(e, ts)
+	s.stampEntry(e, ts)
 	s.recordOutcome(e, st.key, ts, st.id)
 	cmd = &signal{}
 	s.submit(e, cmd)
@@ -137,7 +137,7 @@ func (s *shard) evaluate(p *proc, st *stmt, fresh uint64) (r *reply, cmd *signal
 
 // runImplicit executes a statement in an implicit transaction. It mirrors statement.run.
 func (s *shard) runImplicit(p *proc, st *stmt) (*reply, error) {
-	if err := s.check(st.epoch); err != nil {
+	if err := s.checkLeaderAndEpoch(st.epoch); err != nil {
 		return nil, err
 	}
 	tx := s.newTxn(st, true)
@@ -147,13 +147,13 @@ func (s *shard) runImplicit(p *proc, st *stmt) (*reply, error) {
 	if err == nil {
 		r2, err2 := s.commit(p, tx, st.epoch, nil, st.key, st.id)
 		if err2 != nil {
-			s.drop(tx)
+			s.dropTxn(tx)
 			return nil, err2
 		}
 		r2.found = r.found
 		return r2, nil
 	}
-	s.drop(tx)
+	s.dropTxn(tx)
 	return r, s.verifyError(p, tx, err)
 }
 
@@ -169,7 +169,7 @@ func (s *shard) verifyError(p *proc, tx *txn, err error) error {
 		}
 	}
 	if s.m.broken != CheckUnconfirmed {
-		if confirmErr := s.r.confirm(p); confirmErr != nil {
+		if confirmErr := s.r.confirmLeadership(p); confirmErr != nil {
 			return confirmErr
 		}
 	}
@@ -181,12 +181,12 @@ func (s *shard) newTxn(st *stmt, implicit bool) *txn {
 		renewed: s.m.now}
 }
 
-// statement executes a statement in the request's transaction. It mirrors statement.run.
-func (s *shard) statement(p *proc, st *stmt) (*reply, error) {
-	if err := s.check(st.epoch); err != nil {
+// runStatement executes a statement in the request's transaction. It mirrors statement.run.
+func (s *shard) runStatement(p *proc, st *stmt) (*reply, error) {
+	if err := s.checkLeaderAndEpoch(st.epoch); err != nil {
 		return nil, err
 	}
-	tx, err := s.begin(st)
+	tx, err := s.beginTxn(st)
 	if err != nil {
 		return nil, err
 	}
@@ -204,7 +204,7 @@ func (s *shard) statement(p *proc, st *stmt) (*reply, error) {
 	tx.statements = st.number
 	s.m.maybeChangeLeader(s.r.g, onStatement)
 	if large := s.m.mix.large; large > 0 && s.txns[tx.id] == tx && s.ready && len(tx.overlay) > 0 && s.m.chance(large) {
-		s.writeOut(s.open(), tx)
+		s.writeOut(s.openEntry(), tx)
 		s.startProposing()
 	}
 	if st.bundle && st.anchor != s.r.g.id {
@@ -216,8 +216,8 @@ func (s *shard) statement(p *proc, st *stmt) (*reply, error) {
 	return r, p.waitFor(s.whenApplied(tx.dep), false)
 }
 
-// begin finds or creates the statement's transaction. It mirrors openTxns.begin.
-func (s *shard) begin(st *stmt) (*txn, error) {
+// beginTxn finds or creates the statement's transaction. It mirrors openTxns.begin.
+func (s *shard) beginTxn(st *stmt) (*txn, error) {
 	if tx := s.txns[st.txn]; tx != nil {
 		if st.number != tx.statements+1 {
 			return nil, errNotWhole
@@ -235,7 +235,7 @@ func (s *shard) begin(st *stmt) (*txn, error) {
 		return nil, errNotWhole
 	}
 	if st.anchor == s.r.g.id {
-		if r, _ := s.record(st.txn); r != nil {
+		if r, _ := s.txnRecord(st.txn); r != nil {
 			return nil, errAborted
 		}
 	}
@@ -261,7 +261,7 @@ func (s *shard) evaluateIn(p *proc, tx *txn, st *stmt) (*reply, error) {
 				}
 				return fail(errNotWhole)
 			}
-			if s.locked(tx, key); s.locks.acquire(tx, key) {
+			if s.isLocked(tx, key); s.locks.acquire(tx, key) {
 				break
 			}
 			if st.bundle && s.m.broken != BundleWaits {
@@ -277,9 +277,9 @@ func (s *shard) evaluateIn(p *proc, tx *txn, st *stmt) (*reply, error) {
 				return fail(err)
 			}
 		}
-		val, own := s.own(tx, key)
+		val, own := s.ownWrite(tx, key)
 		if !own {
-			v, dep := s.newest(key)
+			v, dep := s.newestVersion(key)
 			tx.dep = max(tx.dep, dep)
 			if tx.snapshot != 0 && v.ts > tx.snapshot && s.m.broken != SnapshotIgnored {
 				return fail(errConflict)
@@ -287,14 +287,14 @@ func (s *shard) evaluateIn(p *proc, tx *txn, st *stmt) (*reply, error) {
 			val = v.val
 		}
 		r.found[key] = val
-		if st.refuses(key, val) {
+		if st.failsCondition(key, val) {
 			return fail(errCheck)
 		}
 		if st.holds {
 			continue
 		}
 		if !slices.Contains(val, st.id) {
-			val = appended(val, st.id)
+			val = appendID(val, st.id)
 		}
 		if !own {
 			tx.order = append(tx.order, key)
@@ -304,8 +304,8 @@ func (s *shard) evaluateIn(p *proc, tx *txn, st *stmt) (*reply, error) {
 	return r, nil
 }
 
-// drop removes a transaction, its spill area and its locks. It mirrors openTxns.drop.
-func (s *shard) drop(tx *txn) {
+// dropTxn removes a transaction, its spill area and its locks. It mirrors openTxns.drop.
+func (s *shard) dropTxn(tx *txn) {
 	if s.txns[tx.id] == tx {
 		delete(s.txns, tx.id)
 	}
@@ -313,10 +313,10 @@ func (s *shard) drop(tx *txn) {
 	s.locks.release(tx)
 }
 
-// release handles a Release request. It mirrors openTxns.release.
-func (s *shard) release(id int) {
+// releaseTxn handles a Release request. It mirrors openTxns.release.
+func (s *shard) releaseTxn(id int) {
 	if tx := s.txns[id]; tx != nil {
 		tx.lost = true
-		s.drop(tx)
+		s.dropTxn(tx)
 	}
 }
