@@ -82,7 +82,7 @@ func (h *alterHunt) compareWrite(sql string) string {
 	s := &Statement{SQL: sql}
 	want, got := h.pair.Run(h.t.Context(), s, Simple)
 	if got.Lost != nil || (want.Err == nil) != (got.Err == nil) || got.Err != nil && got.Err.Code == "XX000" {
-		return describe(s, Simple, Difference{Kinds: []string{"error"}}, want, got)
+		return describeDifference(s, Simple, Difference{Kinds: []string{"error"}}, want, got)
 	}
 	return ""
 }
@@ -125,14 +125,14 @@ func (h *alterHunt) alter(sql string) string {
 		}
 		return ""
 	}
-	return describe(&Statement{SQL: sql}, Simple, Difference{Kinds: []string{"error"}}, want, got)
+	return describeDifference(&Statement{SQL: sql}, Simple, Difference{Kinds: []string{"error"}}, want, got)
 }
 
 func (h *alterHunt) compare(sql string) string {
 	s := &Statement{SQL: sql}
 	want, got := h.pair.Run(h.t.Context(), s, Simple)
-	if want.Err != nil || got.Err != nil || got.Lost != nil || !sameRows(sorted(want.Results[0].Rows), sorted(got.Results[0].Rows)) {
-		return describe(s, Simple, Difference{Kinds: []string{"rows"}}, want, got)
+	if want.Err != nil || got.Err != nil || got.Lost != nil || !sameRows(sortedRows(want.Results[0].Rows), sortedRows(got.Results[0].Rows)) {
+		return describeDifference(s, Simple, Difference{Kinds: []string{"rows"}}, want, got)
 	}
 	return ""
 }

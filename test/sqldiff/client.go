@@ -92,7 +92,7 @@ func (c *Client) Run(ctx context.Context, s *Statement, m Mode) *Outcome {
 	if err := c.f.Flush(); err != nil {
 		o.Lost = err
 	} else {
-		o.Lost = c.receive(o, s, m)
+		o.Lost = c.receiveUntilReady(o, s, m)
 	}
 	if o.Lost != nil {
 		c.conn.Close()
@@ -122,7 +122,7 @@ func (c *Client) sendExtended(s *Statement, m Mode) error {
 			return fmt.Errorf("parameter type %q is unknown", p.Type)
 		}
 		parse.ParameterOIDs = append(parse.ParameterOIDs, oid)
-		format, v, err := c.parameter(p, oid, m)
+		format, v, err := c.encodeParameter(p, oid, m)
 		if err != nil {
 			return err
 		}
@@ -158,8 +158,8 @@ func (c *Client) sendExecute(s *Statement, m Mode) {
 	c.f.Send(e)
 }
 
-// parameter returns the format code and the bytes with which p is sent.
-func (c *Client) parameter(p Param, oid uint32, m Mode) (int16, []byte, error) {
+// encodeParameter returns the format code and the bytes with which p is sent.
+func (c *Client) encodeParameter(p Param, oid uint32, m Mode) (int16, []byte, error) {
 	if p.Null {
 		return 0, nil, nil
 	}
@@ -178,8 +178,8 @@ func (c *Client) parameter(p Param, oid uint32, m Mode) (int16, []byte, error) {
 	return 1, b, nil
 }
 
-// receive reads messages until ReadyForQuery arrives.
-func (c *Client) receive(o *Outcome, s *Statement, m Mode) error {
+// receiveUntilReady reads messages until ReadyForQuery arrives.
+func (c *Client) receiveUntilReady(o *Outcome, s *Statement, m Mode) error {
 	synced := m == Simple || !fetchesInSteps(s, m) && s.CopyIn == nil
 	var r Result
 	open := false // r holds a partial result
@@ -205,9 +205,9 @@ func (c *Client) receive(o *Outcome, s *Statement, m Mode) error {
 		case *pgproto3.ParameterDescription:
 			o.Params = append([]uint32(nil), msg.ParameterOIDs...)
 		case *pgproto3.RowDescription:
-			r.Fields, open = fields(msg), true
+			r.Fields, open = convertFields(msg), true
 		case *pgproto3.DataRow:
-			r.Rows, open = append(r.Rows, row(msg)), true
+			r.Rows, open = append(r.Rows, copyRow(msg)), true
 		case *pgproto3.CommandComplete:
 			done(string(msg.CommandTag))
 			err = sync()
@@ -227,9 +227,9 @@ func (c *Client) receive(o *Outcome, s *Statement, m Mode) error {
 		case *pgproto3.CopyData:
 			r.Copy = append(r.Copy, msg.Data...)
 		case *pgproto3.NoticeResponse:
-			o.Notices = append(o.Notices, message((*pgproto3.ErrorResponse)(msg)))
+			o.Notices = append(o.Notices, convertMessage((*pgproto3.ErrorResponse)(msg)))
 		case *pgproto3.ErrorResponse:
-			e := message(msg)
+			e := convertMessage(msg)
 			o.Err = &e
 			if open {
 				o.Results = append(o.Results, r)
@@ -262,7 +262,7 @@ func (c *Client) copyIn(data []byte, sync bool) error {
 	return c.f.Flush()
 }
 
-func fields(m *pgproto3.RowDescription) []Field {
+func convertFields(m *pgproto3.RowDescription) []Field {
 	out := make([]Field, len(m.Fields))
 	for i, f := range m.Fields {
 		out[i] = Field{
@@ -276,7 +276,7 @@ func fields(m *pgproto3.RowDescription) []Field {
 	return out
 }
 
-func row(m *pgproto3.DataRow) [][]byte {
+func copyRow(m *pgproto3.DataRow) [][]byte {
 	out := make([][]byte, len(m.Values))
 	for i, v := range m.Values {
 		if v != nil {
@@ -286,7 +286,7 @@ func row(m *pgproto3.DataRow) [][]byte {
 	return out
 }
 
-func message(m *pgproto3.ErrorResponse) Message {
+func convertMessage(m *pgproto3.ErrorResponse) Message {
 	return Message{
 		Severity: strings.ToUpper(m.Severity), Code: m.Code, Text: m.Message, Detail: m.Detail, Hint: m.Hint,
 		Position: m.Position, Schema: m.SchemaName, Table: m.TableName, Column: m.ColumnName, Constraint: m.ConstraintName,

@@ -134,7 +134,7 @@ func compareResult(d *Difference, s *Statement, want, got *Result) {
 			d.add("formats")
 		}
 	}
-	if !bytes.Equal(want.Copy, got.Copy) && (ordered(s.SQL) && !s.Ties || !sameLines(want.Copy, got.Copy)) {
+	if !bytes.Equal(want.Copy, got.Copy) && (hasDefinedOrder(s.SQL) && !s.Ties || !sameLines(want.Copy, got.Copy)) {
 		d.add("copy")
 	}
 	normalizeTypeOIDs(want)
@@ -142,9 +142,9 @@ func compareResult(d *Difference, s *Statement, want, got *Result) {
 	if sameRows(want.Rows, got.Rows) {
 		return
 	}
-	if !sameRows(sorted(want.Rows), sorted(got.Rows)) {
+	if !sameRows(sortedRows(want.Rows), sortedRows(got.Rows)) {
 		d.add("rows")
-	} else if ordered(s.SQL) && !s.Ties {
+	} else if hasDefinedOrder(s.SQL) && !s.Ties {
 		d.add("order")
 	}
 }
@@ -164,7 +164,7 @@ func sameRows(a, b [][][]byte) bool {
 	})
 }
 
-func sorted(rows [][][]byte) [][][]byte {
+func sortedRows(rows [][][]byte) [][][]byte {
 	keys := make(map[*[]byte]string, len(rows))
 	out := make([][][]byte, 0, len(rows))
 	for _, r := range rows {
@@ -186,9 +186,9 @@ func sorted(rows [][][]byte) [][][]byte {
 	return out
 }
 
-// ordered reports whether the rows of a statement have a defined order. That is the case if it has
+// hasDefinedOrder reports whether the rows of a statement have a defined order. That is the case if it has
 // a top-level ORDER BY, or is an INSERT of VALUES.
-func ordered(sql string) bool {
+func hasDefinedOrder(sql string) bool {
 	depth, upper := 0, strings.ToUpper(sql)
 	var quote byte
 	for i := 0; i < len(upper); i++ {

@@ -45,8 +45,8 @@ func ReadExcuses(path string) ([]*Excuse, error) {
 
 var space = regexp.MustCompile(`\s+`)
 
-// excused reports whether an excuse covers NodeDB's answer to s, and counts that excuse as used.
-func excused(excuses []*Excuse, s *Statement, got *Outcome) bool {
+// applyExcuse reports whether an excuse covers NodeDB's answer to s, and counts that excuse as used.
+func applyExcuse(excuses []*Excuse, s *Statement, got *Outcome) bool {
 	if got.Err == nil || got.Err.Code != unsupported {
 		return false
 	}

@@ -71,8 +71,8 @@ func (e Explanations) addLine(number int, line string) error {
 
 func (e Explanations) has(index int, kind FindingKind) bool { return e[explained{index, kind}] != nil }
 
-// use reports whether a finding is explained, and notes that the explanation was needed.
-func (e Explanations) use(index int, kind FindingKind) bool {
+// markUsed reports whether a finding is explained, and notes that the explanation was needed.
+func (e Explanations) markUsed(index int, kind FindingKind) bool {
 	x := e[explained{index, kind}]
 	if x != nil {
 		x.used = true

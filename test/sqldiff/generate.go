@@ -70,52 +70,52 @@ func GeneratedTables() []*Statement {
 	return out
 }
 
-func leaf(s string) *Node { return &Node{Text: s} }
+func newLeaf(s string) *Node { return &Node{Text: s} }
 
-func node(text string, parts ...*Node) *Node { return &Node{Text: text, Parts: parts} }
+func newNode(text string, parts ...*Node) *Node { return &Node{Text: text, Parts: parts} }
 
 func (g *Generator) pick(list ...string) string { return list[g.r.IntN(len(list))] }
 
-// constant returns a literal of the given type.
-func (g *Generator) constant(typ string) *Node {
+// randomConstant returns a literal of the given type.
+func (g *Generator) randomConstant(typ string) *Node {
 	if g.r.IntN(12) == 0 {
-		return leaf("NULL::" + map[string]string{"int": "int", "text": "text", "num": "numeric", "bool": "bool", "date": "date", "ts": "timestamp"}[typ])
+		return newLeaf("NULL::" + map[string]string{"int": "int", "text": "text", "num": "numeric", "bool": "bool", "date": "date", "ts": "timestamp"}[typ])
 	}
 	switch typ {
 	case "int":
-		return leaf(g.pick("0", "1", "2", "3", "5", "7", "-1", "-4", "10", "23"))
+		return newLeaf(g.pick("0", "1", "2", "3", "5", "7", "-1", "-4", "10", "23"))
 	case "text":
-		return leaf(g.pick("'a'", "'b'", "'cx'", "'v3'", "''", "'dxx'", "'j2'"))
+		return newLeaf(g.pick("'a'", "'b'", "'cx'", "'v3'", "''", "'dxx'", "'j2'"))
 	case "num":
-		return leaf(g.pick("0.0", "1.375", "2.75", "-3.5", "10", "0.001"))
+		return newLeaf(g.pick("0.0", "1.375", "2.75", "-3.5", "10", "0.001"))
 	case "bool":
-		return leaf(g.pick("true", "false"))
+		return newLeaf(g.pick("true", "false"))
 	case "date":
-		return leaf(g.pick("date '2024-01-05'", "date '2024-01-31'", "date '2023-12-31'"))
+		return newLeaf(g.pick("date '2024-01-05'", "date '2024-01-31'", "date '2023-12-31'"))
 	default:
-		return leaf(g.pick("timestamp '2024-01-02 03:00'", "timestamp '2024-01-10'"))
+		return newLeaf(g.pick("timestamp '2024-01-02 03:00'", "timestamp '2024-01-10'"))
 	}
 }
 
-// column returns a column of the given type from one of the tables in scope.
-func (g *Generator) column(typ string) *Node {
+// randomColumn returns a column of the given type from one of the tables in scope.
+func (g *Generator) randomColumn(typ string) *Node {
 	if len(g.froms) == 0 {
-		return g.constant(typ)
+		return g.randomConstant(typ)
 	}
 	f := g.froms[g.r.IntN(len(g.froms))]
 	list := columns[typ]
-	return leaf(f + "." + list[g.r.IntN(len(list))])
+	return newLeaf(f + "." + list[g.r.IntN(len(list))])
 }
 
-// expr returns an expression of the given type.
-func (g *Generator) expr(typ string, depth int) *Node {
+// randomExpr returns an expression of the given type.
+func (g *Generator) randomExpr(typ string, depth int) *Node {
 	if depth <= 0 || g.r.IntN(4) == 0 {
 		if g.r.IntN(3) == 0 {
-			return g.constant(typ)
+			return g.randomConstant(typ)
 		}
-		return g.column(typ)
+		return g.randomColumn(typ)
 	}
-	sub := func(t string) *Node { return g.expr(t, depth-1) }
+	sub := func(t string) *Node { return g.randomExpr(t, depth-1) }
 	same := func(text string, n int) *Node {
 		parts := make([]*Node, n)
 		for i := range parts {
@@ -128,7 +128,7 @@ func (g *Generator) expr(typ string, depth int) *Node {
 		return same(g.pick("coalesce(%s, %s)", "nullif(%s, %s)", "greatest(%s, %s)", "least(%s, %s)"), 2)
 	case 1:
 		a, b := sub(typ), sub(typ)
-		return &Node{Text: "CASE WHEN %s THEN %s ELSE %s END", Parts: []*Node{g.condition(depth - 1), a, b}, Alt: []*Node{a, b}}
+		return &Node{Text: "CASE WHEN %s THEN %s ELSE %s END", Parts: []*Node{g.randomCondition(depth - 1), a, b}, Alt: []*Node{a, b}}
 	}
 	switch typ {
 	case "int":
@@ -136,84 +136,84 @@ func (g *Generator) expr(typ string, depth int) *Node {
 		case 0, 1:
 			return same(g.pick("(%s + %s)", "(%s - %s)", "(%s * %s)"), 2)
 		case 2:
-			return node(g.pick("length(%s)", "ascii(%s)", "strpos(%s, 'x')"), sub("text"))
+			return newNode(g.pick("length(%s)", "ascii(%s)", "strpos(%s, 'x')"), sub("text"))
 		case 3:
-			return node("(%s / nullif(%s, 0))", sub("int"), sub("int"))
+			return newNode("(%s / nullif(%s, 0))", sub("int"), sub("int"))
 		case 4:
-			return node("extract(day FROM %s)::int", sub("date"))
+			return newNode("extract(day FROM %s)::int", sub("date"))
 		default:
-			return node(g.pick("abs(%s)", "(- %s)", "sign(%s)::int", "(%s %% 4)"), sub("int"))
+			return newNode(g.pick("abs(%s)", "(- %s)", "sign(%s)::int", "(%s %% 4)"), sub("int"))
 		}
 	case "text":
 		switch g.r.IntN(4) {
 		case 0:
 			return same("(%s || %s)", 2)
 		case 1:
-			return node(g.pick("%s::text", "left('abcdef', %s)", "lpad('z', %s & 7, 'q')"), sub("int"))
+			return newNode(g.pick("%s::text", "left('abcdef', %s)", "lpad('z', %s & 7, 'q')"), sub("int"))
 		case 2:
-			return node("substr(%s, %s & 3, 2)", sub("text"), sub("int"))
+			return newNode("substr(%s, %s & 3, 2)", sub("text"), sub("int"))
 		default:
-			return node(g.pick("upper(%s)", "lower(%s)", "replace(%s, 'x', 'yy')", "trim(%s)", "reverse(%s)"), sub("text"))
+			return newNode(g.pick("upper(%s)", "lower(%s)", "replace(%s, 'x', 'yy')", "trim(%s)", "reverse(%s)"), sub("text"))
 		}
 	case "num":
 		switch g.r.IntN(3) {
 		case 0:
 			return same(g.pick("(%s + %s)", "(%s - %s)", "(%s * %s)"), 2)
 		case 1:
-			return node(g.pick("%s::numeric", "(%s * 0.5)", "(%s + 1.25)"), sub("int"))
+			return newNode(g.pick("%s::numeric", "(%s * 0.5)", "(%s + 1.25)"), sub("int"))
 		default:
-			return node(g.pick("round(%s, 1)", "trunc(%s)", "abs(%s)"), sub("num"))
+			return newNode(g.pick("round(%s, 1)", "trunc(%s)", "abs(%s)"), sub("num"))
 		}
 	case "date":
-		return node("(%s + (%s & 15))", sub("date"), sub("int"))
+		return newNode("(%s + (%s & 15))", sub("date"), sub("int"))
 	case "ts":
 		if g.r.IntN(2) == 0 {
-			return node("date_trunc('day', %s)", sub("ts"))
+			return newNode("date_trunc('day', %s)", sub("ts"))
 		}
-		return node("(%s + interval '90 minutes' * (%s & 7))", sub("ts"), sub("int"))
+		return newNode("(%s + interval '90 minutes' * (%s & 7))", sub("ts"), sub("int"))
 	default:
-		return g.condition(depth)
+		return g.randomCondition(depth)
 	}
 }
 
-// condition returns a Boolean expression.
-func (g *Generator) condition(depth int) *Node {
+// randomCondition returns a Boolean expression.
+func (g *Generator) randomCondition(depth int) *Node {
 	typ := types[g.r.IntN(len(types))]
 	if depth <= 0 {
 		if typ == "bool" {
-			return g.column("bool")
+			return g.randomColumn("bool")
 		}
-		return node("(%s "+g.pick("=", "<", ">", "<=", ">=", "<>")+" %s)", g.column(typ), g.constant(typ))
+		return newNode("(%s "+g.pick("=", "<", ">", "<=", ">=", "<>")+" %s)", g.randomColumn(typ), g.randomConstant(typ))
 	}
-	sub := func(t string) *Node { return g.expr(t, depth-1) }
+	sub := func(t string) *Node { return g.randomExpr(t, depth-1) }
 	switch g.r.IntN(13) {
 	case 0, 1:
-		a, b := g.condition(depth-1), g.condition(depth-1)
+		a, b := g.randomCondition(depth-1), g.randomCondition(depth-1)
 		return &Node{Text: g.pick("(%s AND %s)", "(%s OR %s)"), Parts: []*Node{a, b}, Alt: []*Node{a, b}}
 	case 2:
-		a := g.condition(depth - 1)
+		a := g.randomCondition(depth - 1)
 		return &Node{Text: g.pick("(NOT %s)", "(%s IS TRUE)", "(%s IS NOT FALSE)", "(%s IS UNKNOWN)"), Parts: []*Node{a}, Alt: []*Node{a}}
 	case 3:
-		return node(g.pick("(%s IS NULL)", "(%s IS NOT NULL)"), sub(typ))
+		return newNode(g.pick("(%s IS NULL)", "(%s IS NOT NULL)"), sub(typ))
 	case 4:
-		return node(g.pick("(%s BETWEEN %s AND %s)", "(%s NOT BETWEEN %s AND %s)"), sub(typ), sub(typ), sub(typ))
+		return newNode(g.pick("(%s BETWEEN %s AND %s)", "(%s NOT BETWEEN %s AND %s)"), sub(typ), sub(typ), sub(typ))
 	case 5:
-		return node(g.pick("(%s IN (%s, %s, %s))", "(%s NOT IN (%s, %s, %s))"), sub(typ), sub(typ), g.constant(typ), g.constant(typ))
+		return newNode(g.pick("(%s IN (%s, %s, %s))", "(%s NOT IN (%s, %s, %s))"), sub(typ), sub(typ), g.randomConstant(typ), g.randomConstant(typ))
 	case 6:
-		return node(g.pick("(%s LIKE 'a%%%%')", "(%s LIKE '%%%%x')", "(%s ~ '^[a-c]')", "(%s ILIKE 'B_')"), sub("text"))
+		return newNode(g.pick("(%s LIKE 'a%%%%')", "(%s LIKE '%%%%x')", "(%s ~ '^[a-c]')", "(%s ILIKE 'B_')"), sub("text"))
 	case 7:
-		return node(g.pick("(%s IS DISTINCT FROM %s)", "(%s IS NOT DISTINCT FROM %s)"), sub(typ), sub(typ))
+		return newNode(g.pick("(%s IS DISTINCT FROM %s)", "(%s IS NOT DISTINCT FROM %s)"), sub(typ), sub(typ))
 	case 8:
-		return g.subquery(depth)
+		return g.subqueryCondition(depth)
 	case 9:
-		return node("(%s = ANY (ARRAY[%s, %s]))", sub("int"), sub("int"), g.constant("int"))
+		return newNode("(%s = ANY (ARRAY[%s, %s]))", sub("int"), sub("int"), g.randomConstant("int"))
 	default:
-		return node("(%s "+g.pick("=", "=", "<", ">", "<=", ">=", "<>")+" %s)", sub(typ), sub(typ))
+		return newNode("(%s "+g.pick("=", "=", "<", ">", "<=", ">=", "<>")+" %s)", sub(typ), sub(typ))
 	}
 }
 
-// subquery returns a condition with a subquery, which may be correlated.
-func (g *Generator) subquery(depth int) *Node {
+// subqueryCondition returns a condition with a subquery, which may be correlated.
+func (g *Generator) subqueryCondition(depth int) *Node {
 	g.alias++
 	name := fmt.Sprintf("q%d", g.alias)
 	table := g.pick("g1", "g2")
@@ -222,23 +222,23 @@ func (g *Generator) subquery(depth int) *Node {
 	where := func() *Node {
 		g.froms = inner
 		defer func() { g.froms = outer }()
-		return g.condition(depth - 2)
+		return g.randomCondition(depth - 2)
 	}
 	typ := g.pick("int", "text", "date")
 	switch g.r.IntN(4) {
 	case 0:
-		return node(g.pick("EXISTS", "NOT EXISTS")+" (SELECT 1 FROM "+table+" "+name+" WHERE %s)", where())
+		return newNode(g.pick("EXISTS", "NOT EXISTS")+" (SELECT 1 FROM "+table+" "+name+" WHERE %s)", where())
 	case 1:
-		return node("(%s "+g.pick("IN", "NOT IN")+" (SELECT "+name+"."+columns[typ][0]+" FROM "+table+" "+name+" WHERE %s))", g.expr(typ, depth-2), where())
+		return newNode("(%s "+g.pick("IN", "NOT IN")+" (SELECT "+name+"."+columns[typ][0]+" FROM "+table+" "+name+" WHERE %s))", g.randomExpr(typ, depth-2), where())
 	case 2:
-		return node("(%s "+g.pick("=", "<", ">=")+" (SELECT "+g.pick("max", "min", "sum", "count")+"("+name+".a) FROM "+table+" "+name+" WHERE %s))", g.expr("int", depth-2), where())
+		return newNode("(%s "+g.pick("=", "<", ">=")+" (SELECT "+g.pick("max", "min", "sum", "count")+"("+name+".a) FROM "+table+" "+name+" WHERE %s))", g.randomExpr("int", depth-2), where())
 	default:
-		return node("(%s "+g.pick("= ANY", "> ALL", "<= ANY", "<> ALL")+" (SELECT "+name+".b FROM "+table+" "+name+" WHERE %s))", g.expr("int", depth-2), where())
+		return newNode("(%s "+g.pick("= ANY", "> ALL", "<= ANY", "<> ALL")+" (SELECT "+name+".b FROM "+table+" "+name+" WHERE %s))", g.randomExpr("int", depth-2), where())
 	}
 }
 
-// from returns a FROM clause and puts its aliases into scope.
-func (g *Generator) from() *Node {
+// fromClause returns a FROM clause and puts its aliases into scope.
+func (g *Generator) fromClause() *Node {
 	g.froms = nil
 	item := func() *Node {
 		g.alias++
@@ -247,11 +247,11 @@ func (g *Generator) from() *Node {
 		if g.r.IntN(6) == 0 {
 			saved := g.froms
 			g.froms = []string{"i"}
-			w := g.condition(2)
+			w := g.randomCondition(2)
 			g.froms = saved
-			return node("(SELECT * FROM "+g.pick("g1", "g2")+" i WHERE %s) "+name, w)
+			return newNode("(SELECT * FROM "+g.pick("g1", "g2")+" i WHERE %s) "+name, w)
 		}
-		return leaf(g.pick("g1", "g2") + " " + name)
+		return newLeaf(g.pick("g1", "g2") + " " + name)
 	}
 	n := item()
 	for range []int{0, 0, 1, 1, 1, 2}[g.r.IntN(6)] {
@@ -266,8 +266,8 @@ func (g *Generator) from() *Node {
 		case "FULL JOIN":
 			n = &Node{Text: "%s FULL JOIN %s ON " + l + "." + g.pick("id", "a", "b") + " = " + r + "." + g.pick("id", "a"), Parts: []*Node{n, right}}
 		default:
-			on := node(l+"."+g.pick("id", "a", "b")+" = "+r+"."+g.pick("id", "a", "b")+" AND %s", g.condition(1))
-			on.Alt = []*Node{leaf(l + ".id = " + r + ".id")}
+			on := newNode(l+"."+g.pick("id", "a", "b")+" = "+r+"."+g.pick("id", "a", "b")+" AND %s", g.randomCondition(1))
+			on.Alt = []*Node{newLeaf(l + ".id = " + r + ".id")}
 			n = &Node{Text: "%s " + kind + " %s ON %s", Parts: []*Node{n, right, on}}
 		}
 	}
@@ -279,41 +279,41 @@ func (g *Generator) Query() *Node {
 	switch g.r.IntN(10) {
 	case 0:
 		op := g.pick("UNION", "UNION ALL", "INTERSECT", "EXCEPT", "INTERSECT ALL", "EXCEPT ALL")
-		a, b := g.union(), g.union()
+		a, b := g.unionQuery(), g.unionQuery()
 		return &Node{Text: "%s " + op + " %s", Parts: []*Node{a, b}, Alt: []*Node{a, b}}
 	case 1:
 		g.alias++
-		q := node("WITH w AS (SELECT %s AS a, %s AS s FROM %s WHERE %s) SELECT w.a, w.s, g.id FROM w JOIN g1 g ON g.a = w.a WHERE g.id < 20")
-		f := g.from()
-		q.Parts = []*Node{g.expr("int", 2), g.expr("text", 2), f, g.where(2)}
+		q := newNode("WITH w AS (SELECT %s AS a, %s AS s FROM %s WHERE %s) SELECT w.a, w.s, g.id FROM w JOIN g1 g ON g.a = w.a WHERE g.id < 20")
+		f := g.fromClause()
+		q.Parts = []*Node{g.randomExpr("int", 2), g.randomExpr("text", 2), f, g.whereClause(2)}
 		return q
 	case 2, 3, 4:
-		return g.grouped()
+		return g.groupedQuery()
 	}
-	return g.plain(2 + g.r.IntN(2))
+	return g.plainQuery(2 + g.r.IntN(2))
 }
 
-// output returns an expression whose equal values print identically. 1 and 1.0 do not, and it is
+// outputExpr returns an expression whose equal values print identically. 1 and 1.0 do not, and it is
 // unspecified which of them DISTINCT keeps.
-func (g *Generator) output(typ string, depth int) *Node {
+func (g *Generator) outputExpr(typ string, depth int) *Node {
 	if typ == "num" {
-		return node("%s::numeric(30,6)", g.expr(typ, depth))
+		return newNode("%s::numeric(30,6)", g.randomExpr(typ, depth))
 	}
-	return g.expr(typ, depth)
+	return g.randomExpr(typ, depth)
 }
 
-func (g *Generator) where(depth int) *Node {
-	w := g.condition(depth)
-	return &Node{Text: "%s", Parts: []*Node{w}, Alt: []*Node{leaf("true")}}
+func (g *Generator) whereClause(depth int) *Node {
+	w := g.randomCondition(depth)
+	return &Node{Text: "%s", Parts: []*Node{w}, Alt: []*Node{newLeaf("true")}}
 }
 
-func (g *Generator) union() *Node {
-	f := g.from()
-	return node("SELECT %s, %s FROM %s WHERE %s", g.expr("int", 2), g.expr("text", 2), f, g.where(2))
+func (g *Generator) unionQuery() *Node {
+	f := g.fromClause()
+	return newNode("SELECT %s, %s FROM %s WHERE %s", g.randomExpr("int", 2), g.randomExpr("text", 2), f, g.whereClause(2))
 }
 
-func (g *Generator) plain(depth int) *Node {
-	f := g.from()
+func (g *Generator) plainQuery(depth int) *Node {
+	f := g.fromClause()
 	n := 1 + g.r.IntN(3)
 	text := "SELECT " + g.pick("", "", "DISTINCT ")
 	q := &Node{}
@@ -324,10 +324,10 @@ func (g *Generator) plain(depth int) *Node {
 		}
 		text += "%s"
 		order = append(order, fmt.Sprint(i+1)+g.pick("", " DESC", " NULLS FIRST", " DESC NULLS LAST"))
-		q.Parts = append(q.Parts, g.output(types[g.r.IntN(len(types))], depth))
+		q.Parts = append(q.Parts, g.outputExpr(types[g.r.IntN(len(types))], depth))
 	}
 	text += " FROM %s WHERE %s"
-	q.Parts = append(q.Parts, f, g.where(depth))
+	q.Parts = append(q.Parts, f, g.whereClause(depth))
 	// ORDER BY lists all output columns, so rows that tie are identical.
 	if g.r.IntN(2) == 0 {
 		text += " ORDER BY " + strings.Join(order, ", ")
@@ -339,18 +339,18 @@ func (g *Generator) plain(depth int) *Node {
 	return q
 }
 
-func (g *Generator) grouped() *Node {
-	f := g.from()
+func (g *Generator) groupedQuery() *Node {
+	f := g.fromClause()
 	key := types[g.r.IntN(len(types))]
 	q := &Node{}
 	text := "SELECT "
 	group := ""
 	if g.r.IntN(4) > 0 {
-		q.Parts = append(q.Parts, g.output(key, 1+g.r.IntN(2)))
+		q.Parts = append(q.Parts, g.outputExpr(key, 1+g.r.IntN(2)))
 		text += "%s AS k, "
 		group = " GROUP BY 1"
 		if g.r.IntN(3) == 0 {
-			q.Parts = append(q.Parts, g.expr("int", 1))
+			q.Parts = append(q.Parts, g.randomExpr("int", 1))
 			text += "%s AS k2, "
 			group = " GROUP BY 1, k2"
 		}
@@ -364,23 +364,23 @@ func (g *Generator) grouped() *Node {
 		var a *Node
 		switch arg {
 		case "int", "num":
-			a = node(g.pick("sum", "count", "min", "max", "avg")+"("+distinct+"%s)", g.output(arg, 2))
+			a = newNode(g.pick("sum", "count", "min", "max", "avg")+"("+distinct+"%s)", g.outputExpr(arg, 2))
 		case "text":
-			a = node(g.pick("count("+distinct+"%s)", "min(%s)", "max(%s)"), g.expr(arg, 2))
+			a = newNode(g.pick("count("+distinct+"%s)", "min(%s)", "max(%s)"), g.randomExpr(arg, 2))
 		default:
-			a = node(g.pick("bool_and", "bool_or", "count")+"(%s)", g.expr(arg, 2))
+			a = newNode(g.pick("bool_and", "bool_or", "count")+"(%s)", g.randomExpr(arg, 2))
 		}
 		if g.r.IntN(3) == 0 {
-			a = &Node{Text: "%s FILTER (WHERE %s)", Parts: []*Node{a, g.condition(1)}, Alt: []*Node{a}}
+			a = &Node{Text: "%s FILTER (WHERE %s)", Parts: []*Node{a, g.randomCondition(1)}, Alt: []*Node{a}}
 		}
 		if g.r.IntN(5) == 0 {
-			a = leaf("count(*)")
+			a = newLeaf("count(*)")
 		}
 		q.Parts = append(q.Parts, a)
 		text += "%s"
 	}
 	text += " FROM %s WHERE %s" + group
-	q.Parts = append(q.Parts, f, g.where(2))
+	q.Parts = append(q.Parts, f, g.whereClause(2))
 	if group != "" && g.r.IntN(3) == 0 {
 		text += " HAVING count(*) > " + g.pick("0", "1", "2")
 	}

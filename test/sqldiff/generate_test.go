@@ -22,7 +22,7 @@ func TestGenerated(t *testing.T) {
 	defer p.Close()
 	for _, s := range GeneratedTables() {
 		if want, got := p.Run(t.Context(), s, Simple); want.Err != nil || got.Err != nil {
-			t.Fatal(describe(s, Simple, Compare(s, want, got), want, got))
+			t.Fatal(describeDifference(s, Simple, Compare(s, want, got), want, got))
 		}
 	}
 	library, err := ReadLibrary(t.Context(), p.Want)
@@ -92,7 +92,7 @@ func (sub subject) findDifferences(t *testing.T, p *Pair) {
 		}
 		r.Different++
 		s, _, want, got := run(q.String())
-		t.Errorf("%s\n%s", describe(s, mode, found, want, got), seed.Repeat(t, i, "NODEDB_TEST_COUNT=1"))
+		t.Errorf("%s\n%s", describeDifference(s, mode, found, want, got), seed.Repeat(t, i, "NODEDB_TEST_COUNT=1"))
 	}
 	t.Logf("%v; PostgreSQL refuses %d", r, refused)
 	if r.Compared >= 100 && refused > r.Compared/2 {

@@ -132,7 +132,7 @@ func (h *joinHunt) compare(i uint64, q *Node, m Mode, params []Param) bool {
 			h.tables = nil
 		}
 		h.different++
-		h.t.Errorf("%s\n  after %s, with parameters %v:\n%s%s", describe(s, m, found, want, got), set, params, h.plan(s),
+		h.t.Errorf("%s\n  after %s, with parameters %v:\n%s%s", describeDifference(s, m, found, want, got), set, params, h.plan(s),
 			seed.Repeat(h.t, i, "NODEDB_TEST_COUNT=1"))
 		return false
 	}

@@ -81,7 +81,7 @@ func (g *Generator) joinIndex(table string) (create string, cols []string) {
 	cols = g.someColumns(1 + g.r.IntN(3))
 	var parts []string
 	for _, c := range cols {
-		parts = append(parts, c+g.direction())
+		parts = append(parts, c+g.sortDirection())
 	}
 	unique, where := "", ""
 	if slices.Contains(cols, "id") && g.oneIn(2) {
@@ -99,6 +99,6 @@ func (g *Generator) someColumns(n int) []string {
 	return cols[:n]
 }
 
-func (g *Generator) direction() string {
+func (g *Generator) sortDirection() string {
 	return g.pick("", "", "", "", "", " DESC", " DESC", " DESC", " NULLS FIRST", " DESC NULLS LAST")
 }

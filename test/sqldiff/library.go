@@ -80,22 +80,22 @@ func ReadLibrary(ctx context.Context, postgres *Client) (*Library, error) {
 
 // Call returns a SELECT of nested calls to anything in l.
 func (l *Library) Call(g *Generator) *Node {
-	return node("SELECT %s", l.call(g, l.all, g.r.IntN(3)))
+	return newNode("SELECT %s", l.randomCall(g, l.all, g.r.IntN(3)))
 }
 
-func (l *Library) call(g *Generator, among []signature, depth int) *Node {
+func (l *Library) randomCall(g *Generator, among []signature, depth int) *Node {
 	s := among[g.r.IntN(len(among))]
 	if s.result == "bool" { // choose again, because nearly half of all signatures are comparisons
 		s = among[g.r.IntN(len(among))]
 	}
-	n := node(s.text)
+	n := newNode(s.text)
 	for _, typ := range s.args {
-		arg := g.literal(typ)
+		arg := g.randomLiteral(typ)
 		switch grows := growing.MatchString(s.text); {
 		case grows && (strings.HasPrefix(typ, "int") || typ == "float8"):
-			arg = leaf(fmt.Sprint(g.r.IntN(30) - 2))
+			arg = newLeaf(fmt.Sprint(g.r.IntN(30) - 2))
 		case !grows && depth > 0 && g.r.IntN(2) == 0:
-			inner := l.call(g, l.byResult[typ], depth-1)
+			inner := l.randomCall(g, l.byResult[typ], depth-1)
 			inner.Alt = append(inner.Alt, arg)
 			arg = inner
 			n.Alt = append(n.Alt, inner)

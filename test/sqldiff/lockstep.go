@@ -84,7 +84,7 @@ func (l *Lockstep) Step(ctx context.Context, index int, sql string) *Outcome {
 	if got.Err != nil || want.Err != nil || postgres.tx != nodedb.tx {
 		l.Pair.Rollback(ctx)
 	}
-	l.classify(s, want, got)
+	l.classifyOutcome(s, want, got)
 	return got
 }
 
@@ -93,7 +93,7 @@ var (
 	explainsPlan = regexp.MustCompile(`(?i)^EXPLAIN\b`)
 )
 
-func (l *Lockstep) classify(s *Statement, want, got *Outcome) {
+func (l *Lockstep) classifyOutcome(s *Statement, want, got *Outcome) {
 	d := Compare(s, want, got)
 	var kind FindingKind
 	switch {
@@ -120,12 +120,12 @@ func (l *Lockstep) classify(s *Statement, want, got *Outcome) {
 	default:
 		kind = OtherMetadata
 	}
-	if l.Explanations.use(s.Line, kind) {
+	if l.Explanations.markUsed(s.Line, kind) {
 		l.Counts.Explained++
 		return
 	}
 	l.Counts.Unexplained++
-	l.Findings = append(l.Findings, Finding{Index: s.Line, Kind: kind, Description: describe(s, Simple, d, want, got)})
+	l.Findings = append(l.Findings, Finding{Index: s.Line, Kind: kind, Description: describeDifference(s, Simple, d, want, got)})
 }
 
 func isAboutRows(difference string) bool {

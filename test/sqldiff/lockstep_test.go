@@ -198,7 +198,7 @@ func TestLockstepFindsPlantedDifferences(t *testing.T) {
 
 	// An internal error is a finding even if the reference fails too, and it cannot be explained.
 	l.Findings = nil
-	l.classify(&Statement{}, &Outcome{Err: &Message{Code: "42601"}}, &Outcome{Err: &Message{Code: internalError}})
+	l.classifyOutcome(&Statement{}, &Outcome{Err: &Message{Code: "42601"}}, &Outcome{Err: &Message{Code: internalError}})
 	if len(l.Findings) != 1 || l.Findings[0].Kind != Panicked {
 		t.Errorf("got %v for an internal error, want a panic finding", l.Findings)
 	}

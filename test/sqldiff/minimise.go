@@ -7,7 +7,7 @@ func Minimise(n *Node, fails func(sql string) bool, tries int) *Node {
 		changed = false
 		walk(n, func(p **Node) bool {
 			old := *p
-			for _, alt := range smaller(old) {
+			for _, alt := range simplerReplacements(old) {
 				if tries--; tries < 0 {
 					return false
 				}
@@ -24,15 +24,15 @@ func Minimise(n *Node, fails func(sql string) bool, tries int) *Node {
 	return n
 }
 
-// smaller lists the replacements for a part. Some change its type. Both servers then reject the
+// simplerReplacements lists the replacements for a part. Some change its type. Both servers then reject the
 // query, so it does not count as failing.
-func smaller(n *Node) []*Node {
+func simplerReplacements(n *Node) []*Node {
 	if len(n.Parts) == 0 {
 		return n.Alt
 	}
 	out := append([]*Node{}, n.Alt...)
 	for _, s := range []string{"true", "1", "'a'"} {
-		out = append(out, leaf(s))
+		out = append(out, newLeaf(s))
 	}
 	return out
 }

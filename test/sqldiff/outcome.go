@@ -117,7 +117,7 @@ func rowText(row [][]byte) string {
 		switch {
 		case v == nil:
 			b.WriteString("NULL")
-		case printable(v):
+		case isPrintable(v):
 			b.Write(v)
 		default:
 			fmt.Fprintf(&b, "\\x%x", v)
@@ -126,7 +126,7 @@ func rowText(row [][]byte) string {
 	return b.String()
 }
 
-func printable(v []byte) bool {
+func isPrintable(v []byte) bool {
 	for _, c := range v {
 		if c < ' ' && c != '\n' && c != '\t' {
 			return false

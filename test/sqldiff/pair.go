@@ -89,8 +89,8 @@ func (r Report) String() string {
 		r.Compared, r.Equal, r.Excused, r.Different, r.Words)
 }
 
-// describe formats a difference for a failure message.
-func describe(s *Statement, m Mode, d Difference, want, got *Outcome) string {
+// describeDifference formats a difference for a failure message.
+func describeDifference(s *Statement, m Mode, d Difference, want, got *Outcome) string {
 	indent := func(o *Outcome) string {
 		return "    " + strings.ReplaceAll(strings.TrimRight(o.String(), "\n"), "\n", "\n    ")
 	}

@@ -67,7 +67,7 @@ func (b recordedBytes) MarshalJSON() ([]byte, error) {
 	switch {
 	case b == nil:
 		return []byte("null"), nil
-	case printable(b) && utf8.Valid(b) && !bytes.HasPrefix(b, []byte(hexPrefix)):
+	case isPrintable(b) && utf8.Valid(b) && !bytes.HasPrefix(b, []byte(hexPrefix)):
 		return json.Marshal(string(b))
 	}
 	return json.Marshal(hexPrefix + hex.EncodeToString(b))
@@ -144,8 +144,8 @@ func recordAnswer(s *Statement, o *Outcome) recordedAnswer {
 	}
 	for _, r := range o.Results {
 		normalizeTypeOIDs(&r)
-		if !ordered(s.SQL) || s.Ties {
-			r.Rows = sorted(r.Rows) // so that recording again changes no line without need
+		if !hasDefinedOrder(s.SQL) || s.Ties {
+			r.Rows = sortedRows(r.Rows) // so that recording again changes no line without need
 		}
 		result := recordedResult{Copy: r.Copy, Tag: r.Tag}
 		for _, f := range r.Fields {

@@ -189,12 +189,12 @@ func (s *scriptTest) compare(t *testing.T, m Mode, want, got []*Outcome) {
 		switch {
 		case d.Equal():
 			r.Equal++
-		case excused(s.excuses, x, got[i]):
+		case applyExcuse(s.excuses, x, got[i]):
 			r.Excused++
 		default:
 			r.Different++
 			if r.Different <= maxFailures {
-				t.Error(describe(x, m, d, want[i], got[i]))
+				t.Error(describeDifference(x, m, d, want[i], got[i]))
 			}
 		}
 	}

@@ -18,28 +18,28 @@ func (g *Generator) Windows() *Node {
 	}
 	frame := mode + " BETWEEN " + bound("PRECEDING") + " AND " + bound("FOLLOWING") +
 		g.pick("", " EXCLUDE "+g.pick("CURRENT ROW", "GROUP", "TIES"))
-	arg := g.output(g.pick("int", "num"), 1)
-	call := node(g.pick("sum", "count", "min", "max", "avg", "var_pop", "stddev")+"(%s)"+g.rarely(" FILTER (WHERE x.f)"), arg)
+	arg := g.outputExpr(g.pick("int", "num"), 1)
+	call := newNode(g.pick("sum", "count", "min", "max", "avg", "var_pop", "stddev")+"(%s)"+g.pickRarely(" FILTER (WHERE x.f)"), arg)
 	if g.r.IntN(6) == 0 {
-		call = leaf(g.pick("rank()", "dense_rank()", "percent_rank()", "cume_dist()", "count(*)"))
+		call = newLeaf(g.pick("rank()", "dense_rank()", "percent_rank()", "cume_dist()", "count(*)"))
 	}
 	// ROWS frames and the functions below distinguish peer rows, so they need an order without ties.
 	if mode == "ROWS" {
 		order += ", x.id"
 		if g.r.IntN(2) == 0 {
-			call = node(g.pick("first_value(%s)", "last_value(%s)", "nth_value(%s, 2)", "nth_value(%s, x.a + 1)", "lag(%s)",
+			call = newNode(g.pick("first_value(%s)", "last_value(%s)", "nth_value(%s, 2)", "nth_value(%s, x.a + 1)", "lag(%s)",
 				"lead(%s, x.b, 0)", "array_agg(%s)", "jsonb_agg(%s)", "%s + ntile(4)", "%s + row_number()"), arg)
 		}
 	}
-	return node("SELECT x.id, %s OVER ("+g.pick("", "PARTITION BY x.f ", "PARTITION BY x.a / 4 ")+"ORDER BY "+order+" "+frame+
-		") FROM "+g.pick("g1", "g2")+" x WHERE %s", call, g.expr(typ, 1), g.where(1))
+	return newNode("SELECT x.id, %s OVER ("+g.pick("", "PARTITION BY x.f ", "PARTITION BY x.a / 4 ")+"ORDER BY "+order+" "+frame+
+		") FROM "+g.pick("g1", "g2")+" x WHERE %s", call, g.randomExpr(typ, 1), g.whereClause(1))
 }
 
 // OuterAggregates returns a grouped SELECT whose aggregates appear inside subqueries.
 func (g *Generator) OuterAggregates() *Node {
 	g.froms = []string{"x"}
 	aggregate := func() *Node {
-		return node(g.pick("sum", "count", "min", "max")+"("+g.rarely("DISTINCT ")+"x.b + %s)"+g.rarely(" FILTER (WHERE x.f)"), g.expr("int", 1))
+		return newNode(g.pick("sum", "count", "min", "max")+"("+g.pickRarely("DISTINCT ")+"x.b + %s)"+g.pickRarely(" FILTER (WHERE x.f)"), g.randomExpr("int", 1))
 	}
 	subquery := func() *Node {
 		a := aggregate()
@@ -49,11 +49,11 @@ func (g *Generator) OuterAggregates() *Node {
 			"(SELECT y.id FROM g2 y ORDER BY abs(y.b - %s), 1 LIMIT 1)", "(EXISTS (SELECT FROM g2 y WHERE y.id = %s))::int",
 			"(3 IN (SELECT %s UNION SELECT 2))::int")}
 	}
-	having := &Node{Text: " HAVING %s > 1", Parts: []*Node{subquery()}, Alt: []*Node{leaf("")}}
+	having := &Node{Text: " HAVING %s > 1", Parts: []*Node{subquery()}, Alt: []*Node{newLeaf("")}}
 	if g.r.IntN(3) > 0 {
-		having = leaf("")
+		having = newLeaf("")
 	}
-	return node("SELECT %s FROM g1 x WHERE %s"+g.pick("", " GROUP BY x.a", " GROUP BY x.s, x.f")+"%s", subquery(), g.where(1), having)
+	return newNode("SELECT %s FROM g1 x WHERE %s"+g.pick("", " GROUP BY x.a", " GROUP BY x.s, x.f")+"%s", subquery(), g.whereClause(1), having)
 }
 
 // Rows returns a SELECT that compares, sorts or prints row values.
@@ -61,29 +61,29 @@ func (g *Generator) Rows() *Node {
 	g.froms = []string{"x"}
 	first, second := g.pick("int", "text", "date", "bool"), g.pick("int", "text")
 	row := func() *Node {
-		return node(g.pick("ROW", "")+"((%s)::"+first+", (%s)::"+second+")", g.expr(first, 1), g.expr(second, 1))
+		return newNode(g.pick("ROW", "")+"((%s)::"+first+", (%s)::"+second+")", g.randomExpr(first, 1), g.randomExpr(second, 1))
 	}
 	op := g.pick("=", "<>", "<", "<=", ">", ">=")
 	others := "SELECT y." + columns[first][0] + ", y." + columns[second][0] + " FROM g2 y"
 	var test *Node
 	switch g.r.IntN(9) {
 	case 0:
-		return node("SELECT "+g.pick("%s::text", "to_json(%s)", "to_jsonb(%s)", "ARRAY[%s]", "ROW(%s, x.j)", "(%s).f2")+" FROM g1 x", row())
+		return newNode("SELECT "+g.pick("%s::text", "to_json(%s)", "to_jsonb(%s)", "ARRAY[%s]", "ROW(%s, x.j)", "(%s).f2")+" FROM g1 x", row())
 	case 1:
-		return node(g.pick("SELECT DISTINCT %s FROM g1 x ORDER BY 1", "SELECT %s, count(*) FROM g1 x GROUP BY 1",
+		return newNode(g.pick("SELECT DISTINCT %s FROM g1 x ORDER BY 1", "SELECT %s, count(*) FROM g1 x GROUP BY 1",
 			"SELECT count(DISTINCT %s) FROM g1 x", "SELECT x.id FROM g1 x ORDER BY %s DESC, 1"), row())
 	case 2:
-		return node("SELECT l "+op+" r, l IS NULL FROM (SELECT %s, %s FROM g1 x OFFSET 0) p (l, r)", row(), row())
+		return newNode("SELECT l "+op+" r, l IS NULL FROM (SELECT %s, %s FROM g1 x OFFSET 0) p (l, r)", row(), row())
 	case 3:
-		test = node("%s IS "+g.pick("", "NOT ")+"NULL", row())
+		test = newNode("%s IS "+g.pick("", "NOT ")+"NULL", row())
 	case 4:
-		test = node("%s "+g.pick("", "NOT ")+g.pick("IN (%s, %s)", "BETWEEN %s AND %s"), row(), row(), row())
+		test = newNode("%s "+g.pick("", "NOT ")+g.pick("IN (%s, %s)", "BETWEEN %s AND %s"), row(), row(), row())
 	case 5:
-		test = node("%s "+g.pick("IN", "NOT IN", "= ALL", "<> ANY", "<> ALL")+" ("+others+g.pick("", " WHERE y.a = x.a")+")", row())
+		test = newNode("%s "+g.pick("IN", "NOT IN", "= ALL", "<> ANY", "<> ALL")+" ("+others+g.pick("", " WHERE y.a = x.a")+")", row())
 	case 6:
-		test = node("%s "+op+" ("+others+" WHERE y.id = x.b)", row())
+		test = newNode("%s "+op+" ("+others+" WHERE y.id = x.b)", row())
 	default:
-		test = node("%s "+g.pick(op, op, "IS DISTINCT FROM", "IS NOT DISTINCT FROM")+" %s", row(), row())
+		test = newNode("%s "+g.pick(op, op, "IS DISTINCT FROM", "IS NOT DISTINCT FROM")+" %s", row(), row())
 	}
-	return node(g.pick("SELECT x.id, %s FROM g1 x", "SELECT x.id FROM g1 x WHERE %s"), test)
+	return newNode(g.pick("SELECT x.id, %s FROM g1 x", "SELECT x.id FROM g1 x WHERE %s"), test)
 }
