@@ -11,6 +11,7 @@ import (
 	"github.com/jackc/pgx/v5"
 
 	"nodedb.internal/services/base/backoff"
+	"nodedb.internal/services/rpc/rpcclient"
 	"nodedb.internal/services/testkit/seed"
 )
 
@@ -60,11 +61,7 @@ func TestClusterServesAfterAnyStartOrder(t *testing.T) {
 			t.Fatalf("order %v: no write succeeded within %v: %v", order, serveWithin, err)
 		}
 		t.Logf("served after %v in order %v", time.Since(began).Round(10*time.Millisecond), order)
-		nodes, err := dial(t, p.root).Nodes(t.Context())
-		if err != nil {
-			t.Fatal(err)
-		}
-		for _, n := range nodes {
+		for _, n := range p.awaitNodeList() {
 			if strings.HasPrefix(n.Transport, "127.") {
 				t.Errorf("order %v: %s advertises %s", order, n.Name, n.Transport)
 			}
@@ -82,6 +79,24 @@ func (p *project) docker(command string, containers []container) {
 		args = append(args, c.id)
 	}
 	p.run(args...)
+}
+
+// awaitNodeList lists the processes. The cluster can serve before the member behind the published
+// control port has started, so it retries for at most serveWithin.
+func (p *project) awaitNodeList() []rpcclient.NodeStatus {
+	p.t.Helper()
+	ctx, cancel := context.WithTimeout(p.t.Context(), serveWithin)
+	defer cancel()
+	control := dial(p.t, p.root)
+	for {
+		nodes, err := control.Nodes(ctx)
+		if err == nil {
+			return nodes
+		}
+		if !backoff.Sleep(ctx, 100*time.Millisecond) {
+			p.t.Fatal(err)
+		}
+	}
 }
 
 // awaitWrite updates every row of table t, and retries for at most serveWithin.
