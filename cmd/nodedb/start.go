@@ -70,8 +70,8 @@ func startCommand() *cobra.Command {
 }
 
 // printBanner prints instructions for connecting to the server.
-func printBanner(door func(protocol string) net.Addr, dir, metrics string) {
-	host, port, _ := net.SplitHostPort(door("pgwire").String())
+func printBanner(addrOf func(protocol string) net.Addr, dir, metrics string) {
+	host, port, _ := net.SplitHostPort(addrOf("pgwire").String())
 	password := func(variable string) string {
 		file := filepath.Join(dir, "password")
 		if _, err := os.Stat(file); err != nil {
@@ -80,17 +80,17 @@ func printBanner(door func(protocol string) net.Addr, dir, metrics string) {
 		return fmt.Sprintf("%s=$(cat %s) ", variable, shellWord(file))
 	}
 	fmt.Printf("NodeDB is ready.\n  %spsql -h %s -p %s -U %s %s\n", password("PGPASSWORD"), host, port, embedded.User, embedded.Database)
-	if addr := door("http"); addr != nil {
+	if addr := addrOf("http"); addr != nil {
 		fmt.Printf("  http://%s/ (console), /v1/query, /v1/ws\n", addr)
 	}
-	if addr := door("native"); addr != nil {
+	if addr := addrOf("native"); addr != nil {
 		fmt.Printf("  nodedb://%s@%s\n", embedded.User, addr)
 	}
-	if addr := door("resp"); addr != nil {
+	if addr := addrOf("resp"); addr != nil {
 		host, port, _ := net.SplitHostPort(addr.String())
 		fmt.Printf("  %sredis-cli -h %s -p %s\n", password("REDISCLI_AUTH"), host, port)
 	}
-	if addr := door("ilp"); addr != nil {
+	if addr := addrOf("ilp"); addr != nil {
 		fmt.Printf("  http://%s/write, /api/v2/write (InfluxDB line protocol)\n", addr)
 	}
 	if metrics != "" {

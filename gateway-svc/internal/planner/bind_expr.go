@@ -217,7 +217,7 @@ func (b *binder) columnRef(s *scope, e *ast.ColumnRef) (expr.Expr, error) {
 	return nil, b.noColumnRef(e, strings.Join(e.Parts, "."))
 }
 
-// noColumnRef returns the error for a name that does not resolve to a column. what is the name as
+// noColumnRef returns the error for a name that does not resolve to a column. The argument what is the name as
 // the message shows it.
 func (b *binder) noColumnRef(e *ast.ColumnRef, what string) error {
 	switch e.Parts[len(e.Parts)-1] {

@@ -40,7 +40,7 @@ type DropKey struct {
 	IfExists bool
 }
 
-// Deny is DENY or ALLOW. What is USER, KEY or ADDRESS.
+// Deny is DENY or ALLOW. The field What is USER, KEY or ADDRESS.
 type Deny struct {
 	At
 	Allow      bool

@@ -103,7 +103,7 @@ type Show struct {
 }
 
 // ShowObjects is a NodeDB-specific SHOW statement that lists objects, such as SHOW COLLECTIONS or
-// SHOW SHARDS. What is the object type in upper case. On is the table in SHOW INDEXES ON or FROM.
+// SHOW SHARDS. The field What is the object type in upper case, and On is the table in SHOW INDEXES ON or FROM.
 type ShowObjects struct {
 	At
 	What string
