@@ -35,7 +35,7 @@ const (
 	// identityVersion is the format version of the whole data directory. Startup reads and writes it
 	// before anything else. A release must raise it if older releases would misread anything in the
 	// directory.
-	identityVersion = 6
+	identityVersion = 7
 	maxIdentity     = 4096
 )
 

@@ -19,6 +19,7 @@ type formats struct {
 // that was released; add a new one.
 var formatsByVersion = map[string]formats{
 	"0.2": {6, "nodedb/10"},
+	"0.3": {7, "nodedb/11"},
 }
 
 func TestFormatsBelongToTheVersion(t *testing.T) {

@@ -3,4 +3,4 @@ package product
 
 // Version is the version of this release. Raise the minor number whenever a stored format
 // or the protocol between processes changes; TestFormatsBelongToTheVersion in test/rules checks that.
-const Version = "0.2.0"
+const Version = "0.3.0"

@@ -17,7 +17,7 @@
 // not wait in the streams' queues.
 //
 // The dialer opens the streams in the order small, bulk, snapshot, control. The ALPN protocol is
-// "nodedb/10". 0-RTT is disabled, because such data can be replayed.
+// "nodedb/11". 0-RTT is disabled, because such data can be replayed.
 //
 // # Failures
 //

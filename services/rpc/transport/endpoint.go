@@ -20,7 +20,7 @@ import (
 )
 
 // ALPN names the protocol of connections between processes, with its version.
-const ALPN = "nodedb/10"
+const ALPN = "nodedb/11"
 
 // Peer identifies the other end of a connection, according to its certificate.
 type Peer struct {

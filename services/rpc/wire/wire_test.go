@@ -26,15 +26,17 @@ var update = flag.Bool("update", false, "write the golden files of messages that
 // version is the directory in which -update writes golden files for new messages and for messages
 // whose encoding has changed. Existing files are never overwritten, because processes that use
 // those encodings may still be running.
-const version = "v9"
+const version = "v10"
 
 // golden returns the newest golden file of a message; "" if there is none.
 func golden(name string) string {
-	files, _ := filepath.Glob(filepath.Join("testdata", "v*", name+".hex")) // sorted
-	if len(files) == 0 {
-		return ""
+	// Glob sorts its results as text, so versions with two digits are looked up separately.
+	for _, versions := range []string{"v??", "v?"} {
+		if files, _ := filepath.Glob(filepath.Join("testdata", versions, name+".hex")); len(files) > 0 {
+			return files[len(files)-1]
+		}
 	}
-	return files[len(files)-1]
+	return ""
 }
 
 func TestMessagesSurviveTheWire(t *testing.T) {

@@ -12,7 +12,7 @@ import (
 // Format is the version of the JSON form of descriptors and changes, which other packages also
 // store and send. JSON decoders skip unknown fields, so a release that adds fields must increment
 // it. Older releases then reject its catalog and its backups.
-const Format = 6
+const Format = 7
 
 // documentFormat is the version of the documents that this package writes. In format 1, each kind
 // had its own field and every document was a full snapshot (see old.go).
