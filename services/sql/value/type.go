@@ -7,62 +7,69 @@ type Kind uint8
 // Fixed kinds store their value in the integer field of a Value, and all other kinds store it in
 // the string field. IsFixed tells them apart.
 const (
-	Null               Kind = iota // the type of an untyped NULL
-	Bool                           // 0 or 1
-	Int2                           // integers, sign-extended
-	Int4                           //
-	Int8                           //
-	Float4                         // math.Float64bits of the value rounded to float32
-	Float8                         // math.Float64bits
-	Numeric                        // exact decimal, see numeric.go
-	Text                           // UTF-8
-	Varchar                        // UTF-8
-	Bpchar                         // UTF-8, padded with blanks to its length
-	Bytea                          // bytes
-	Date                           // days since 2000-01-01; infinities at the ends of int32
-	Time                           // microseconds since midnight
-	Timestamp                      // microseconds since 2000-01-01; infinities at the ends of int64
-	Timestamptz                    // the same, in UTC
-	Interval                       // see Interval
-	UUID                           // 16 bytes
-	JSON                           // text as given
-	JSONB                          // binary form, see node.go
-	Array                          // of Type.Elem, see array.go
-	Record                         // a row, see record.go
-	OID                            // uint32
-	Name                           // identifier, at most 63 bytes
-	Char                           // "char": one byte
-	Regclass                       // uint32, shown by name
-	Regtype                        //
-	Regproc                        //
-	Regnamespace                   //
-	Regrole                        //
-	Void                           // result of functions called for their side effects
-	Unknown                        // string literal or parameter whose type is not decided yet
-	TimeTZ                         // n: microseconds since midnight; s: 4 bytes, zone offset in seconds west
-	Bit                            // bit strings, see bitstring.go
-	Varbit                         //
-	Enum                           // a label of the type Type.Ref, see enum.go
-	Vector                         // float32s, see vector.go
-	Int2Vector                     // int2 array in the catalog's text form ("1 2 3")
-	OIDVector                      // oid array in the catalog's text form
-	PgNodeTree                     // text in catalogs
-	AnyElement                     // polymorphic, in function signatures only
-	AnyArray                       //
-	Any                            //
-	Trigger                        // pseudo-types that catalogs mention
-	Internal                       //
-	CString                        //
-	XID                            // uint32
-	CID                            //
-	TID                            // text form
-	Inet                           // text form (reserved)
-	Regprocedure                   //
-	Regoper                        //
-	AnyNonArray                    // polymorphic, in function signatures only
-	AnyCompatible                  //
-	AnyCompatibleArray             //
-	JSONPath                       // text of a SQL/JSON path; expr/jsonpath parses it
+	Null                  Kind = iota // the type of an untyped NULL
+	Bool                              // 0 or 1
+	Int2                              // integers, sign-extended
+	Int4                              //
+	Int8                              //
+	Float4                            // math.Float64bits of the value rounded to float32
+	Float8                            // math.Float64bits
+	Numeric                           // exact decimal, see numeric.go
+	Text                              // UTF-8
+	Varchar                           // UTF-8
+	Bpchar                            // UTF-8, padded with blanks to its length
+	Bytea                             // bytes
+	Date                              // days since 2000-01-01; infinities at the ends of int32
+	Time                              // microseconds since midnight
+	Timestamp                         // microseconds since 2000-01-01; infinities at the ends of int64
+	Timestamptz                       // the same, in UTC
+	Interval                          // see Interval
+	UUID                              // 16 bytes
+	JSON                              // text as given
+	JSONB                             // binary form, see node.go
+	Array                             // of Type.Elem, see array.go
+	Record                            // a row, see record.go
+	OID                               // uint32
+	Name                              // identifier, at most 63 bytes
+	Char                              // "char": one byte
+	Regclass                          // uint32, shown by name
+	Regtype                           //
+	Regproc                           //
+	Regnamespace                      //
+	Regrole                           //
+	Void                              // result of functions called for their side effects
+	Unknown                           // string literal or parameter whose type is not decided yet
+	TimeTZ                            // n: microseconds since midnight; s: 4 bytes, zone offset in seconds west
+	Bit                               // bit strings, see bitstring.go
+	Varbit                            //
+	Enum                              // a label of the type Type.Ref, see enum.go
+	Vector                            // float32s, see vector.go
+	Int2Vector                        // int2 array in the catalog's text form ("1 2 3")
+	OIDVector                         // oid array in the catalog's text form
+	PgNodeTree                        // text in catalogs
+	AnyElement                        // polymorphic, in function signatures only
+	AnyArray                          //
+	Any                               //
+	Trigger                           // pseudo-types that catalogs mention
+	Internal                          //
+	CString                           //
+	XID                               // uint32
+	CID                               //
+	TID                               // text form
+	Inet                              // text form (reserved)
+	Regprocedure                      //
+	Regoper                           //
+	AnyNonArray                       // polymorphic, in function signatures only
+	AnyCompatible                     //
+	AnyCompatibleArray                //
+	JSONPath                          // text of a SQL/JSON path; expr/jsonpath parses it
+	HalfVec                           // 16-bit floats, see vector.go
+	TSVector                          // the lexemes of a document, for text search
+	TSQuery                           // a text search query
+	Regconfig                         // uint32, shown as the name of a text search configuration
+	Regdictionary                     // uint32, shown as the name of a text search dictionary
+	Refcursor                         // the name of a cursor
+	AnyCompatibleNonArray             // polymorphic, in function signatures only
 	kindCount
 )
 
@@ -164,6 +171,14 @@ var kinds = [kindCount]kindInfo{
 	AnyCompatible:      {"anycompatible", "anycompatible", 5077, 0, 4, 'P', true},
 	AnyCompatibleArray: {"anycompatiblearray", "anycompatiblearray", 5078, 0, -1, 'P', false},
 	JSONPath:           {"jsonpath", "jsonpath", 4072, 4073, -1, 'U', false},
+	HalfVec:            {"halfvec", "halfvec", 16387, 16388, -1, 'U', false},
+	TSVector:           {"tsvector", "tsvector", 3614, 3643, -1, 'U', false},
+	TSQuery:            {"tsquery", "tsquery", 3615, 3645, -1, 'U', false},
+	Regconfig:          {"regconfig", "regconfig", 3734, 3735, 4, 'N', true},
+	Regdictionary:      {"regdictionary", "regdictionary", 3769, 3770, 4, 'N', true},
+	Refcursor:          {"refcursor", "refcursor", 1790, 2201, -1, 'U', false},
+
+	AnyCompatibleNonArray: {"anycompatiblenonarray", "anycompatiblenonarray", 5079, 0, 4, 'P', true},
 }
 
 // IsFixed reports whether values of the kind are stored entirely in the integer field.
