@@ -18,7 +18,10 @@ func TestOnlyItsFolderKnowsAnIndexKind(t *testing.T) {
 	const folder = prefix + "services/schema/index"
 	var names []string
 	for _, k := range index.Kinds {
-		names = append(names, k.Names()[0])
+		// "search" is also an ordinary word, and the name of a function and of an API operation.
+		if name := k.Names()[0]; name != "search" {
+			names = append(names, name)
+		}
 	}
 	named := regexp.MustCompile(`\b(` + strings.Join(names, "|") + `)\b`)
 	// This hint is about the ordering of operators, which does not involve an index.

@@ -4,6 +4,7 @@ import (
 	"bytes"
 	"slices"
 
+	"nodedb.internal/services/base/dberr"
 	"nodedb.internal/services/schema/catalog"
 	"nodedb.internal/services/schema/index"
 	"nodedb.internal/services/schema/index/kind"
@@ -278,9 +279,9 @@ func (a *Access) spans(x *Execution) (all []plan.Span, ok bool, err error) {
 	if len(a.Parts) == 0 && !a.Bounded {
 		return []plan.Span{{}}, true, nil
 	}
-	k, err := index.Of(a.Index.Method)
-	if err != nil {
-		return nil, false, err
+	k, ok := index.As[kind.Ranged](a.Index)
+	if !ok {
+		return nil, false, dberr.New(dberr.Internal, "index %q cannot be read by ranges", a.Index.Name)
 	}
 	size := 0
 	add := func(r *kind.Range) {

@@ -7,9 +7,12 @@ const (
 	never   = "cannot be changed"
 )
 
-// params lists all parameters. Many have no effect in NodeDB, and are accepted and stored only
-// because clients set them.
-var params = [...]Param{
+// params lists all parameters.
+var params = append(builtIn, indexParams()...)
+
+// builtIn lists the parameters that do not belong to an index kind. Many have no effect in NodeDB,
+// and are accepted and stored only because clients set them.
+var builtIn = []Param{
 	{Name: "application_name", check: replaceUnprintable, Short: "Sets the application name to be reported in statistics and logs."},
 	{Name: "array_nulls", Default: "on", check: checkBoolean, Short: "Enables input of NULL elements in arrays."},
 	{Name: "backslash_quote", Default: "safe_encoding", check: oneOf("safe_encoding", "on", "off")},

@@ -179,9 +179,9 @@ func (l link) accessForKeys(ix *catalog.Index, keys [][]value.Value) (a plan.Acc
 	if ix == nil {
 		return a, nil
 	}
-	kind, err := index.Of(ix.Method)
-	if err != nil {
-		return a, err
+	kind, ok := index.As[indexkind.Ranged](ix)
+	if !ok {
+		return a, dberr.New(dberr.Internal, "index %q cannot be read by ranges", ix.Name)
 	}
 	equal := make([]value.Value, len(l.Key.Columns))
 	for _, key := range keys {

@@ -31,6 +31,24 @@ func Of(method string) (kind.Kind, error) {
 	return nil, dberr.New(dberr.FeatureNotSupported, "access method \"%s\" is not supported", method)
 }
 
+// As returns the kind of an index as the optional interface K. It returns false if the kind does
+// not implement K, or if only newer versions know the index's access method.
+func As[K kind.Kind](x *catalog.Index) (K, bool) {
+	k, _ := Of(x.Method)
+	as, ok := k.(K)
+	return as, ok
+}
+
+// Settings returns the session parameters that the kinds declare.
+func Settings() (all []kind.Setting) {
+	for _, k := range Kinds {
+		if c, ok := k.(kind.Configurable); ok {
+			all = append(all, c.Settings()...)
+		}
+	}
+	return all
+}
+
 // Define validates a new index and removes the attributes that its kind ignores.
 func Define(x *catalog.Index) error {
 	k, err := Of(x.Method)
@@ -40,7 +58,28 @@ func Define(x *catalog.Index) error {
 	if x.Method == Kinds[0].Names()[0] {
 		x.Method = "" // Descriptors store the default method as "".
 	}
+	if _, ranged := k.(kind.Ranged); !ranged {
+		if err := checkUnordered(x); err != nil {
+			return err
+		}
+	}
 	return k.Define(x)
+}
+
+// checkUnordered rejects the attributes that need entries in the order of the indexed values.
+func checkUnordered(x *catalog.Index) error {
+	unsupported := func(what string) error {
+		return dberr.New(dberr.FeatureNotSupported, "access method \"%s\" does not support %s", x.Method, what)
+	}
+	switch {
+	case x.Unique:
+		return unsupported("unique indexes")
+	case slices.ContainsFunc(x.Parts, func(p catalog.IndexPart) bool { return p.Desc }):
+		return unsupported("ASC/DESC options")
+	case slices.ContainsFunc(x.Parts, func(p catalog.IndexPart) bool { return p.NullsFirst }):
+		return unsupported("NULLS FIRST/LAST options")
+	}
+	return nil
 }
 
 // Primary describes the primary key as an index of the default kind, in which the rows themselves
@@ -55,10 +94,12 @@ func Primary(c *catalog.Collection) *catalog.Index {
 
 // Index is a compiled index descriptor. It is immutable.
 type Index struct {
-	Desc  *catalog.Index
-	kind  kind.Kind
-	parts []part
-	where *exec.Compiled
+	Desc *catalog.Index
+	// ranged or inverted builds the entries. Both are nil if the kind does neither.
+	ranged   kind.Ranged
+	inverted kind.Inverted
+	parts    []part
+	where    *exec.Compiled
 	// columns and types hold each column's position in a row and its type, indexed by column ID, for
 	// stored expressions. They are nil if the index has no expressions.
 	columns   []int
@@ -77,7 +118,11 @@ func New(c *catalog.Collection, d *catalog.Index) (*Index, error) {
 	if err != nil {
 		return nil, err
 	}
-	x := &Index{Desc: d, kind: k, parts: make([]part, len(d.Parts))}
+	x := &Index{Desc: d, parts: make([]part, len(d.Parts))}
+	x.ranged, _ = k.(kind.Ranged)
+	if inverted, ok := k.(kind.Inverted); ok && inverted.StoresItems(d) {
+		x.inverted = inverted
+	}
 	stored := d.Where != nil
 	for i := range d.Parts {
 		p := &d.Parts[i]
@@ -197,13 +242,35 @@ func (x *Index) Parts(c *expr.Ctx, r *Row) (vals []value.Value, ok bool, err err
 }
 
 // Entry appends the key of a row's index entry to dst, which must end with the header of the index. It
-// also returns the entry's value. The key is nil if the row has no entry.
+// also returns the entry's value. The key is nil if the row has no entry. The index must be Ranged.
 func (x *Index) Entry(dst []byte, c *expr.Ctx, r *Row) (key, val []byte, err error) {
 	if _, ok, err := x.Parts(c, r); err != nil || !ok {
 		return nil, nil, err
 	}
-	key, val = x.kind.Entry(dst, x.Desc, &r.entry)
+	key, val = x.ranged.Entry(dst, x.Desc, &r.entry)
 	return key, val, nil
+}
+
+// Ranged reports whether the index has one entry per row, which Entry builds.
+func (x *Index) Ranged() bool { return x.ranged != nil }
+
+// Inverted reports whether the index has one entry for each of a row's Items.
+func (x *Index) Inverted() bool { return x.inverted != nil }
+
+// Items sets dst to the items of a row, sorted and without duplicates. The index must be Inverted.
+func (x *Index) Items(dst *kind.Items, c *expr.Ctx, r *Row) error {
+	dst.Reset()
+	vals, ok, err := x.Parts(c, r)
+	if err != nil || !ok {
+		return err
+	}
+	for part, v := range vals {
+		if !v.IsNull() {
+			x.inverted.AddItems(dst, x.Desc, part, v)
+		}
+	}
+	dst.Sort()
+	return nil
 }
 
 // UniqueKey returns a row's key in a unique index, and the vshard of its unique-key entry. ok is

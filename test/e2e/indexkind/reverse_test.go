@@ -14,7 +14,7 @@ import (
 // supports only equality on all columns, not ranges or ordering.
 type reverse struct{}
 
-var _ kind.Kind = reverse{}
+var _ kind.Ranged = reverse{}
 
 func (reverse) Names() []string { return []string{"reverse"} }
 

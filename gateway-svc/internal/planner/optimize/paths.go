@@ -117,7 +117,11 @@ func (lo *Lowerer) accessPaths(r *logical.Scan) (all []*AccessPath) {
 	add(AccessPath{kind: physical.ByKeyRange, index: index.Primary(r.Collection), cols: key})
 	for i := range r.Collection.Indexes {
 		ix := &r.Collection.Indexes[i]
-		if guards, ok := lo.indexCoversScan(r, ix, terms); ok && ix.Readable(lo.opt.ReadAt) {
+		guards, ok := lo.indexCoversScan(r, ix, terms)
+		if !ok || !ix.Readable(lo.opt.ReadAt) {
+			continue
+		}
+		if _, ranged := index.As[kind.Ranged](ix); ranged {
 			add(AccessPath{kind: physical.ByIndex, index: ix, cols: lo.indexColumns(r, ix), guards: guards})
 		}
 	}
@@ -216,10 +220,10 @@ func matchIndex(ix *catalog.Index, cols []keyColumn, terms []term, ors [][][]ter
 }
 
 // matchRange asks the index's access method which terms it can use. It returns false for an access
-// method that only newer versions know.
+// method that does not read ranges.
 func matchRange(ix *catalog.Index, cols []keyColumn, terms []term) (r keyRange, ok bool) {
-	k, err := index.Of(ix.Method)
-	if err != nil {
+	k, ok := index.As[kind.Ranged](ix)
+	if !ok {
 		return r, false
 	}
 	q := kind.Query{Conds: make([]kind.Conds, len(cols))}
@@ -247,8 +251,8 @@ func matchRange(ix *catalog.Index, cols []keyColumn, terms []term) (r keyRange, 
 // If the goal asks for the first rows of each group, only the order within each span matters.
 func (lo *Lowerer) matchOrder(p *AccessPath, r *logical.Scan, terms []term) {
 	p.sorted, p.reverse = 0, false
-	k, err := index.Of(p.index.Method)
-	if r.Goal == nil || err != nil {
+	k, ok := index.As[kind.Ranged](p.index)
+	if r.Goal == nil || !ok {
 		return
 	}
 	fixed := func(x expr.Expr) bool { return findTerm(terms, x, isSingleValue) != nil }

@@ -22,7 +22,7 @@ import (
 // Kind implements kind.Kind for btree indexes.
 type Kind struct{}
 
-var _ kind.Kind = Kind{}
+var _ kind.Ranged = Kind{}
 
 // names includes "hash", because a btree serves every query that a hash index serves.
 var names = []string{"btree", "hash"}

@@ -11,7 +11,8 @@ import (
 	"nodedb.internal/services/sql/value"
 )
 
-// Kind is an index access method: it builds entries for rows and finds rows through them.
+// Kind is an index access method. The other interfaces in this package say how it stores rows and
+// which queries it serves, and a kind implements those that apply to it.
 type Kind interface {
 	// Names returns the names of the access method in CREATE INDEX ... USING and pg_am. The first is
 	// its own name, and the others are methods that it substitutes for.
@@ -22,6 +23,11 @@ type Kind interface {
 	// Define checks the types, operator classes and options of a new index, and removes the properties
 	// that have no effect for this kind.
 	Define(x *catalog.Index) error
+}
+
+// Ranged is a kind that stores one entry per row, and finds rows by ranges of entries.
+type Ranged interface {
+	Kind
 	// Match returns how the index can serve a query, or false if it cannot.
 	Match(x *catalog.Index, q *Query) (Access, bool)
 	// Span returns the range of entries that an access reads. none is true if the range is empty.
