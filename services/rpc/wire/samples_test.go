@@ -92,6 +92,11 @@ func samples() []sample {
 		{"op-expand", request(&plan.Expand{
 			Source: plan.Source{Table: table, Limit: 5, Sorted: 2}, Index: 16400, Spans: []plan.Span{span, {Lower: []byte("c")}}, Reverse: true, Top: 3,
 		})},
+		{"op-search", request(&plan.Search{
+			Source: plain, Index: 16400, Terms: []plan.SearchTerm{{Part: 1, Operator: 2, Args: []value.Value{value.NewText("raft")}}},
+			OnlyHits: true, Else: plan.Access{Index: 16401, Span: span},
+		})},
+		{"op-search-counts", request(&plan.SearchCounts{Source: plain, Index: 16400, Terms: []plan.SearchTerm{{Operator: 2}}})},
 		{"op-bulk-update-spans", request(&plan.BulkUpdate{Update: update, Access: plan.Access{Spans: []plan.Span{span}}})},
 		{"op-bulk-delete-spans", request(&plan.BulkDelete{Source: plain, Access: plan.Access{Spans: []plan.Span{span}}})},
 		{"execute-request-together", &ExecuteRequest{Shard: 1, Op: &plan.Scan{Source: plain}, ReadTS: 9, Together: []ReadPart{

@@ -75,6 +75,9 @@ const (
 	KindIngest       Kind = 96
 	KindSeriesScan   Kind = 97
 	KindSeriesDelete Kind = 98
+
+	KindSearch       Kind = 112
+	KindSearchCounts Kind = 113
 )
 
 // Op is an operation. The set is closed.
