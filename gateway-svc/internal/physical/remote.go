@@ -71,4 +71,12 @@ type Shape struct {
 	// Parts is set if the statement has several parts. Reads may then follow writes that they must
 	// not see, and a later write may insert the keys that an earlier write references.
 	Parts bool
+	// Calls is set if the plan can call a user-defined function that was not inlined.
+	Calls bool
+	// Nests is set if the plan can call a VOLATILE function or fire a trigger. The statements that
+	// these run may write in the same transaction.
+	Nests bool
 }
+
+// RunsRoutines reports whether other statements can run inside the plan.
+func (s Shape) RunsRoutines() bool { return s.Calls || s.Nests }

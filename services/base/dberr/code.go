@@ -181,6 +181,20 @@ const (
 	DataCorrupted
 	NoDataFound
 
+	// These codes are used by functions, procedures and triggers.
+	RaiseException // also has every SQLSTATE that RAISE chooses; see Error.State
+	TooManyRows
+	AssertFailure
+	CaseNotFound
+	NoActiveHandler
+	ErrorInAssignment
+	InvalidCursorState
+	InvalidCursorDefinition
+	InvalidTransactionTermination
+	NoReturnStatement
+	TriggeredDataChangeViolation
+	TriggerProtocolViolated
+
 	// These codes are used between the gateway and storage.
 	NotLeader
 	NoLeader
@@ -345,6 +359,19 @@ var infos = [codeCount]Info{
 	NoDataFound:   {"no_data_found", "P0002", 404, "ERR", Final, ""},
 	IOError:       {"io_error", "58030", 500, "ERR", Unknown, ""},
 	DataCorrupted: {"data_corrupted", "XX001", 500, "ERR", Final, "Run `nodedb log check` on the data directory; restore from a backup or another replica."},
+
+	RaiseException:                {"raise_exception", "P0001", 400, "ERR", Final, ""},
+	TooManyRows:                   {"too_many_rows", "P0003", 400, "ERR", Final, ""},
+	AssertFailure:                 {"assert_failure", "P0004", 400, "ERR", Final, ""},
+	CaseNotFound:                  {"case_not_found", "20000", 400, "ERR", Final, ""},
+	NoActiveHandler:               {"stacked_diagnostics_accessed_without_active_handler", "0Z002", 400, "ERR", Final, ""},
+	ErrorInAssignment:             {"error_in_assignment", "22005", 400, "ERR", Final, ""},
+	InvalidCursorState:            {"invalid_cursor_state", "24000", 400, "ERR", Final, ""},
+	InvalidCursorDefinition:       {"invalid_cursor_definition", "42P11", 400, "ERR", Final, ""},
+	InvalidTransactionTermination: {"invalid_transaction_termination", "2D000", 400, "ERR", Final, ""},
+	NoReturnStatement:             {"function_executed_no_return_statement", "2F005", 400, "ERR", Final, ""},
+	TriggeredDataChangeViolation:  {"triggered_data_change_violation", "27000", 409, "ERR", Final, ""},
+	TriggerProtocolViolated:       {"trigger_protocol_violated", "39P01", 400, "ERR", Final, ""},
 
 	NotLeader:      {"not_leader", "40001", 503, "MOVED", Safe, ""},
 	NoLeader:       {"no_leader", "57P03", 503, "CLUSTERDOWN", Safe, "The shard is electing a leader; send the request again."},

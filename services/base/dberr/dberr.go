@@ -20,7 +20,10 @@ import (
 // Error is a typed error with the fields that PostgreSQL's protocol reports.
 // Only Code and Message are always set.
 type Error struct {
-	Code    Code
+	Code Code
+	// State overrides the SQLSTATE of Code. RAISE sets it, so that a routine can report any
+	// condition without making the server act on it, for example with a retry.
+	State   string
 	Message string
 	Detail  string
 	Hint    string
@@ -63,6 +66,14 @@ func (e *Error) Error() string {
 		return e.Message + ": " + e.Cause.Error()
 	}
 	return e.Message
+}
+
+// ReportedState returns the SQLSTATE that clients see.
+func (e *Error) ReportedState() string {
+	if e.State != "" {
+		return e.State
+	}
+	return e.Code.SQLState()
 }
 
 // Unwrap returns the cause.

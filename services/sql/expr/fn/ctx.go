@@ -24,6 +24,8 @@ type Ctx struct {
 	Catalog  Catalog
 	// Sequences is nil if sequences cannot be used.
 	Sequences Sequences
+	// Routines is nil if user-defined functions cannot be called.
+	Routines Routines
 	// Memory is the execution's memory budget. Nil means unlimited.
 	Memory Memory
 	// Outer holds the rows of the enclosing queries, nearest last.
