@@ -11,6 +11,7 @@ import (
 	"nodedb.internal/services/schema/plan"
 	"nodedb.internal/services/sql/exec"
 	"nodedb.internal/services/sql/expr"
+	"nodedb.internal/services/sql/expr/fn"
 	"nodedb.internal/services/sql/lock"
 	"nodedb.internal/services/sql/value"
 )
@@ -54,6 +55,8 @@ type Prepared struct {
 	ReadsSessionObjects bool
 	// Once is set if the statement may call a function that is marked expr.Overload.Once.
 	Once bool
+	// Call is set for CALL. Root then produces one row with the values of the input parameters.
+	Call *Call
 	// Root produces the rows. It is nil for a statement that only changes the catalog.
 	Root Node
 	// Changes lists the statement's changes to the catalog, in order. It is nil if there are none.
@@ -84,6 +87,14 @@ type Prepared struct {
 	Guards []Guard
 	// Estimates receives the planner's estimate for each node. If the map is nil, none are recorded.
 	Estimates map[Node]Estimate
+}
+
+// Call describes the procedure that a CALL runs. Its Columns are the output parameters.
+type Call struct {
+	fn.RoutineCall
+	// Outputs has, for each output parameter, the index of its argument in the statement, or -1 if the
+	// statement omits it.
+	Outputs []int
 }
 
 // SequenceChange is a change that ALTER TABLE makes to the sequence of an identity column.

@@ -206,6 +206,7 @@ func TestEveryKindIsKept(t *testing.T) {
 		catalog.Memberships.Put(&catalog.Membership{Member: 10, Role: 11}),
 		catalog.Nodes.Put(&catalog.Node{Name: "n1", Role: catalog.RoleAll}),
 		catalog.Previous.Put(collection(16384, 1)),
+		catalog.Routines.Put(&catalog.Routine{ID: catalog.RoutineID(16393), Name: "f", Kind: catalog.Function}),
 		catalog.Schemas.Put(&catalog.Schema{ID: 16385, Name: "s"}),
 		catalog.Settings.Put(&catalog.Setting{Name: "a", Value: "b"}),
 		catalog.ShardMap.Put(new(catalog.EvenShards(2, "n1"))),

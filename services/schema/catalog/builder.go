@@ -8,6 +8,8 @@ type Builder struct {
 	s      Snapshot
 	tables map[string]*draft[string, any] // the tables that were changed
 	names  *draft[[2]string, *Collection] // nil if no name has changed
+	// routines is nil if no routine has changed.
+	routines *draft[string, []*Routine]
 }
 
 // Edit returns a builder for a new snapshot that starts as a copy of base. A nil base is the empty
@@ -75,6 +77,9 @@ func (b *Builder) Snapshot(version uint64) *Snapshot {
 	}
 	if b.names != nil {
 		s.names = &b.names.table
+	}
+	if b.routines != nil {
+		s.routines = &b.routines.table
 	}
 	s.sights = newVisibilityCache(&s)
 	return &s

@@ -25,6 +25,7 @@ var samples = map[string]Record{
 	"shards":      ShardMap.Put(new(EvenShards(2, "n1"))),
 	"node":        Nodes.Put(&Node{Name: "n1", Role: RoleAll, Epoch: 3}),
 	"type":        Types.Put(&Type{ID: TypeID(16390), Name: "mood", Form: Enum, Labels: NewLabels([]string{"sad", "ok"})}),
+	"routine":     Routines.Put(&Routine{ID: RoutineID(16393), Name: "f", Kind: Function, Params: []Param{{Name: "a", Mode: In}}}),
 	"schema":      Schemas.Put(&Schema{ID: 16391, Name: "pg_temp_1", PID: 1001}),
 	"extension":   Extensions.Put(&Extension{ID: 16392, Name: "pgcrypto", Schema: "public"}),
 	"draft":       Drafts.Put(&Draft{ID: DraftID{1}, Savepoints: []int{2}}),

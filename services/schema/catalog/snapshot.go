@@ -18,6 +18,7 @@ type Snapshot struct {
 	tables map[string]*table[string, any] // records by kind name and key
 	// The following fields are derived from the records by Kind.enter.
 	names    *table[[2]string, *Collection] // collections in use, by schema and name
+	routines *table[string, []*Routine]     // by name
 	shards   []Shard                        // sorted by First
 	settings map[string]string
 	// See SeenBy.

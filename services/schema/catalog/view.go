@@ -11,6 +11,8 @@ type View struct {
 	Sources []ViewSource `json:"sources,omitempty"`
 	// Types maps the qualified names of user-defined types in Query to their IDs.
 	Types map[string]ID `json:"types,omitempty"`
+	// Routines lists the user-defined functions that Query calls. It names Routines[n-1] "$routine n".
+	Routines []ID `json:"routines,omitempty"`
 	// Pinned lists the column names on which the query's meaning depends, such as those in USING.
 	// Within the query, a column keeps such a name after a rename, and no other column gets it.
 	Pinned []string `json:"pinned,omitempty"`

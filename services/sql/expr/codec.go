@@ -103,6 +103,9 @@ func (w *writer) writeExpr(e Expr) {
 		w.writeFlags(e.Spread)
 		w.writeType(e.Typ)
 		w.writeList(e.Args)
+		if e.Invoke != nil {
+			w.writeInvoke(e.Invoke)
+		}
 	case *And:
 		w.writeTag(tagAnd)
 		w.writeList(e.Args)
@@ -374,6 +377,9 @@ func (r *reader) readCall() Expr {
 	c.Spread = r.hasFlag(r.Byte(), 0)
 	c.Typ = r.readType()
 	c.Args = r.readList()
+	if isInvokeFunc(c.Func) {
+		c.Invoke = r.readInvoke(c)
+	}
 	if r.Err() == nil {
 		if err := checkArgs(Lookup(c.Func), c.Args); err != nil {
 			r.Fail(err)

@@ -27,6 +27,9 @@ func (k *compiler) compileCall(e *Call) (Func, error) {
 	if f.RetSet {
 		return nil, dberr.New(dberr.FeatureNotSupported, "set-valued function called in context that cannot accept a set").At(e.Pos)
 	}
+	if e.Invoke != nil {
+		return k.compileInvoke(e)
+	}
 	if err := checkArgs(f, e.Args); err != nil {
 		return nil, err
 	}

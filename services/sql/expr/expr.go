@@ -57,6 +57,8 @@ type Call struct {
 	// Spread reports that the last argument is an array whose elements are passed as separate
 	// arguments to a VARIADIC "any" function, as in format(fmt, VARIADIC a).
 	Spread bool
+	// Invoke is set for a call of a user-defined function. See NewInvoke.
+	Invoke *Invoke
 }
 
 // And, Or and Not follow three-valued logic. And and Or have two or more arguments, and evaluation

@@ -102,7 +102,7 @@ func isFoldable(c *Ctx, x Expr) bool {
 			return constant && c != nil // a stored expression must keep naming the domain
 		}
 		f := Lookup(x.Func)
-		if f == nil || f.RetSet || f.ID == guardedFunc || f.Kind != KindFunction || f.Volatility == Volatile || f.Volatility == Stable && c == nil {
+		if f == nil || x.Invoke != nil || f.RetSet || f.ID == guardedFunc || f.Kind != KindFunction || f.Volatility == Volatile || f.Volatility == Stable && c == nil {
 			return false
 		}
 	case *Cast:

@@ -228,6 +228,10 @@ func (p *printer) writeCall(e *Call) {
 		p.writeFunction(fmt.Sprintf("function %d", e.Func), e.Args)
 		return
 	}
+	if e.Invoke != nil {
+		p.writeFunction(e.Invoke.Name, e.Args)
+		return
+	}
 	op := OperatorOf(e.Func)
 	if op == nil || !isOperatorFunc(f) {
 		p.writeFunction(f.Name, e.Args)

@@ -155,6 +155,9 @@ func buildRegistry() *registry {
 	for _, d := range unnamedTable {
 		r.byID[d.ID] = newOverload(d)
 	}
+	for _, f := range invokePlaceholders() {
+		r.byID[f.ID] = f
+	}
 	slices.SortFunc(r.funcs, func(a, b *Overload) int { return cmp.Compare(a.ID, b.ID) })
 	for _, d := range slices.Concat(operatorDefs, bits.Operators, vector.Operators, enum.Operators) {
 		f := r.byID[d.Func]

@@ -16,6 +16,9 @@ func CompileSet(call *Call) (SetFunc, error) {
 	if f == nil {
 		return nil, dberr.New(dberr.UndefinedFunction, "function with OID %d does not exist", call.Func)
 	}
+	if call.Invoke != nil {
+		return compileInvokeRows(call)
+	}
 	impl := f.impl
 	if t, ok := impl.(fn.Typed); ok {
 		types := make([]value.Type, len(call.Args))
@@ -54,6 +57,9 @@ func SetColumns(call *Call) []SetColumn {
 	f := Lookup(call.Func)
 	if f == nil {
 		return nil
+	}
+	if call.Invoke != nil {
+		return call.Invoke.setColumns()
 	}
 	if len(f.Columns) > 0 {
 		cols := append([]SetColumn(nil), f.Columns...)

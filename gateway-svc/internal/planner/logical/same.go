@@ -48,7 +48,7 @@ func sameNode(a, b expr.Expr) bool {
 		return ok && a.Depth == b.Depth && a.Index == b.Index
 	case *expr.Call:
 		b, ok := b.(*expr.Call)
-		return ok && a.Func == b.Func && a.Typ == b.Typ
+		return ok && a.Func == b.Func && a.Typ == b.Typ && expr.SameInvoke(a.Invoke, b.Invoke)
 	case *expr.And:
 		_, ok := b.(*expr.And)
 		return ok

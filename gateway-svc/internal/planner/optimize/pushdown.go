@@ -62,7 +62,7 @@ func CanPushDown(e expr.Expr) (ok, dynamic bool) {
 			switch {
 			case expr.IsGuarded(e):
 				return true
-			case f == nil || f.Volatility == expr.Volatile || f.RetSet:
+			case f == nil || e.Invoke != nil || f.Volatility == expr.Volatile || f.RetSet:
 				ok = false
 			case f.Volatility == expr.Stable && columns:
 				ok = false
