@@ -33,6 +33,8 @@ type Access struct {
 	Range
 	Or      []Range // additional ranges
 	Reverse bool
+	// Items replaces the ranges if Index is an inverted index.
+	Items *ItemCond
 	// Partition holds the values of the partition columns, if the query constrains all of them. Only
 	// the vshards of those values are read.
 	Partition []Part

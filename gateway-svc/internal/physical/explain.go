@@ -320,6 +320,9 @@ func partText(ps []Part) string {
 }
 
 func (a *Access) Text() string {
+	if a.Items != nil {
+		return a.Items.text()
+	}
 	all := []string{a.Range.text()}
 	for i := range a.Or {
 		all = append(all, a.Or[i].text())

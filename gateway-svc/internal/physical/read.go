@@ -95,6 +95,9 @@ func (r *Read) Open(ctx context.Context, x *Execution) (exec.Operator, error) {
 // scanOp returns the operation that reads the spans of the access, or nil if there are no spans.
 func (r *Read) scanOp(x *Execution, src plan.Source) (plan.Op, error) {
 	a := &r.Access
+	if a.Items != nil {
+		return a.itemsOp(x, src)
+	}
 	spans, apart, err := a.spans(x)
 	if err != nil || len(spans) == 0 {
 		return nil, err

@@ -386,13 +386,8 @@ func resolveTarget(x *Execution, c *catalog.Collection, a *Access) (keys []plan.
 	if shards, none, err = a.vshards(x, c); err != nil || none {
 		return nil, acc, nil, none, err
 	}
-	spans, _, err := a.spans(x)
-	if acc.Index = a.indexID(); len(spans) == 1 {
-		acc.Span = spans[0]
-	} else {
-		acc.Spans = spans
-	}
-	return nil, acc, shards, len(spans) == 0, err
+	acc, none, err = a.resolve(x)
+	return nil, acc, shards, none, err
 }
 
 // Open creates the operator.

@@ -102,7 +102,7 @@ func (s *readSet) add(a *plan.About, r *physical.Request, zone string) {
 		}
 	}
 	if a.Scans {
-		op := &plan.Expand{Source: plan.Source{Table: a.Table}, Index: a.Access.Index, Spans: a.Access.Spans}
+		op := &plan.Expand{Source: plan.Source{Table: a.Table}, Index: a.Access.Index, Spans: a.Access.Spans, Groups: a.Access.Groups}
 		if len(op.Spans) == 0 {
 			op.Spans = []plan.Span{a.Access.Span}
 		}

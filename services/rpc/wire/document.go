@@ -34,10 +34,16 @@ var documentOps = map[plan.Kind]opForm{
 		return &plan.IndexLookup{Source: f.unpackSource(w.Source), Index: catalog.ID(w.Index), Span: f.unpackSpan(w.Span), Reverse: w.Reverse}, f.err
 	}),
 	plan.KindExpand: newOpForm(func(op *plan.Expand) expandForm {
-		return expandForm{Source: appendSource(nil, &op.Source), Index: uint32(op.Index), Spans: packList(op.Spans, appendSpan), Reverse: op.Reverse, Top: op.Top}
+		return expandForm{
+			Source: appendSource(nil, &op.Source), Index: uint32(op.Index), Spans: packList(op.Spans, appendSpan), Reverse: op.Reverse, Top: op.Top,
+			Groups: packGroups(op.Groups),
+		}
 	}, func(w *expandForm) (*plan.Expand, error) {
 		var f fields
-		return &plan.Expand{Source: f.unpackSource(w.Source), Index: catalog.ID(w.Index), Spans: f.unpackSpans(w.Spans), Reverse: w.Reverse, Top: w.Top}, f.err
+		return &plan.Expand{
+			Source: f.unpackSource(w.Source), Index: catalog.ID(w.Index), Spans: f.unpackSpans(w.Spans), Reverse: w.Reverse, Top: w.Top,
+			Groups: f.unpackGroups(w.Groups),
+		}, f.err
 	}),
 
 	plan.KindPointInsert: newOpForm(func(op *plan.PointInsert) writeForm { return packWrite(&op.Write) },
@@ -67,6 +73,7 @@ var documentOps = map[plan.Kind]opForm{
 	plan.KindBulkUpdate: newOpForm(func(op *plan.BulkUpdate) changeForm {
 		f := packUpdate(&op.Update)
 		f.Index, f.Span, f.Spans = uint32(op.Access.Index), appendSpan(nil, op.Access.Span), packList(op.Access.Spans, appendSpan)
+		f.Groups = packGroups(op.Access.Groups)
 		return f
 	}, func(w *changeForm) (*plan.BulkUpdate, error) {
 		var f fields
@@ -82,6 +89,7 @@ var documentOps = map[plan.Kind]opForm{
 		return changeForm{
 			Source: appendSource(nil, &op.Source), Returning: packReturning(op.Returning),
 			Index: uint32(op.Access.Index), Span: appendSpan(nil, op.Access.Span), Spans: packList(op.Access.Spans, appendSpan),
+			Groups: packGroups(op.Access.Groups),
 		}
 	}, func(w *changeForm) (*plan.BulkDelete, error) {
 		var f fields
@@ -196,6 +204,16 @@ type expandForm struct {
 	Spans   []byte
 	Reverse bool
 	Top     int64
+	Groups  []byte
+}
+
+func packGroups(groups [][]uint32) []byte {
+	return packList(groups, func(dst []byte, g []uint32) []byte { return appendBytes(dst, packUint32s(g)) })
+}
+
+func (f *fields) unpackGroups(p []byte) [][]uint32 {
+	groups, err := unpackList(p, 1, func(r *reader) []uint32 { return f.unpackUint32s(r.Bytes()) })
+	return keepFirstError(f, groups, err)
 }
 
 // writeForm is the form of PointInsert, PointUpsert and BatchInsert.
@@ -339,6 +357,7 @@ type changeForm struct {
 	Index     uint32
 	Span      []byte
 	Spans     []byte
+	Groups    []byte
 }
 
 func packUpdate(u *plan.Update) changeForm {
@@ -353,7 +372,7 @@ func (f *fields) unpackUpdate(w *changeForm) plan.Update {
 }
 
 func (f *fields) unpackAccess(w *changeForm) plan.Access {
-	return plan.Access{Index: catalog.ID(w.Index), Span: f.unpackSpan(w.Span), Spans: f.unpackSpans(w.Spans)}
+	return plan.Access{Index: catalog.ID(w.Index), Span: f.unpackSpan(w.Span), Spans: f.unpackSpans(w.Spans), Groups: f.unpackGroups(w.Groups)}
 }
 
 // tableForm is the form of operations on a whole collection.

@@ -97,6 +97,9 @@ func samples() []sample {
 			OnlyHits: true, Else: plan.Access{Index: 16401, Span: span},
 		})},
 		{"op-search-counts", request(&plan.SearchCounts{Source: plain, Index: 16400, Terms: []plan.SearchTerm{{Operator: 2}}})},
+		{"op-expand-items", request(&plan.Expand{Source: plain, Index: 16400, Spans: []plan.Span{span}, Groups: [][]uint32{{0}}})},
+		{"op-bulk-update-items", request(&plan.BulkUpdate{Update: update, Access: plan.Access{Index: 16400, Spans: []plan.Span{span}, Groups: [][]uint32{{0}}}})},
+		{"op-bulk-delete-items", request(&plan.BulkDelete{Source: plain, Access: plan.Access{Index: 16400, Spans: []plan.Span{span}, Groups: [][]uint32{{0}}}})},
 		{"op-bulk-update-spans", request(&plan.BulkUpdate{Update: update, Access: plan.Access{Spans: []plan.Span{span}}})},
 		{"op-bulk-delete-spans", request(&plan.BulkDelete{Source: plain, Access: plan.Access{Spans: []plan.Span{span}}})},
 		{"execute-request-together", &ExecuteRequest{Shard: 1, Op: &plan.Scan{Source: plain}, ReadTS: 9, Together: []ReadPart{

@@ -15,12 +15,13 @@ var searchOps = map[plan.Kind]opForm{
 		return searchForm{
 			Source: appendSource(nil, &op.Source), Index: uint32(op.Index), Terms: packList(op.Terms, appendSearchTerm), OnlyHits: op.OnlyHits,
 			ElseIndex: uint32(op.Else.Index), ElseSpan: appendSpan(nil, op.Else.Span), ElseSpans: packList(op.Else.Spans, appendSpan),
+			ElseGroups: packGroups(op.Else.Groups),
 		}
 	}, func(w *searchForm) (*plan.Search, error) {
 		var f fields
 		op := &plan.Search{
 			Source: f.unpackSource(w.Source), Index: catalog.ID(w.Index), Terms: f.unpackSearchTerms(w.Terms), OnlyHits: w.OnlyHits,
-			Else: plan.Access{Index: catalog.ID(w.ElseIndex), Span: f.unpackSpan(w.ElseSpan), Spans: f.unpackSpans(w.ElseSpans)},
+			Else: plan.Access{Index: catalog.ID(w.ElseIndex), Span: f.unpackSpan(w.ElseSpan), Spans: f.unpackSpans(w.ElseSpans), Groups: f.unpackGroups(w.ElseGroups)},
 		}
 		return op, f.err
 	}),
@@ -34,13 +35,14 @@ var searchOps = map[plan.Kind]opForm{
 }
 
 type searchForm struct {
-	Source    []byte
-	Index     uint32
-	Terms     []byte
-	OnlyHits  bool
-	ElseIndex uint32
-	ElseSpan  []byte
-	ElseSpans []byte
+	Source     []byte
+	Index      uint32
+	Terms      []byte
+	OnlyHits   bool
+	ElseIndex  uint32
+	ElseSpan   []byte
+	ElseSpans  []byte
+	ElseGroups []byte
 }
 
 type searchCountsForm struct {

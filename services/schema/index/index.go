@@ -39,6 +39,14 @@ func As[K kind.Kind](x *catalog.Index) (K, bool) {
 	return as, ok
 }
 
+// ExtensionOf returns the extension that provides the operator class of a part of x, or "".
+func ExtensionOf(x *catalog.Index, p *catalog.IndexPart) string {
+	if k, ok := As[kind.Extended](x); ok {
+		return k.ExtensionOf(p)
+	}
+	return ""
+}
+
 // Settings returns the session parameters that the kinds declare.
 func Settings() (all []kind.Setting) {
 	for _, k := range Kinds {

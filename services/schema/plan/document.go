@@ -105,7 +105,8 @@ type Expand struct {
 	Index   catalog.ID // 0 means the primary key
 	Spans   []Span     // ascending and disjoint; an empty list matches no rows
 	Reverse bool
-	Top     int64 // maximum rows per span after filtering; 0 means all
+	Top     int64      // maximum rows per span after filtering; 0 means all
+	Groups  [][]uint32 // as in Access; Reverse and Top do not apply then
 }
 
 // Update holds the fields that all update operations share. Set is evaluated over Source.Columns, and
@@ -152,6 +153,10 @@ type Access struct {
 	Span  Span
 	// Spans is used instead of Span if it is not empty. The spans are ascending and do not overlap.
 	Spans []Span
+	// Groups is set for an inverted index (see kind.Inverted). Each of Spans then holds the entries of
+	// one item, which is its lower bound, and each group lists positions in Spans. The access finds
+	// the rows that have an item of every group, once each and in no particular order.
+	Groups [][]uint32
 }
 
 // Truncate removes all rows and index entries of the collection in this shard. For a collection in
@@ -208,7 +213,7 @@ func (o *IndexLookup) About() About {
 	return a
 }
 func (o *Expand) About() About {
-	a := o.Source.aboutRead().withScan(Access{Index: o.Index, Spans: o.Spans})
+	a := o.Source.aboutRead().withScan(Access{Index: o.Index, Spans: o.Spans, Groups: o.Groups})
 	if len(o.Spans) == 0 {
 		a.Access.Span = Span{Lower: []byte{0}, Upper: []byte{0}} // an empty span, because the zero Span covers all keys
 	}

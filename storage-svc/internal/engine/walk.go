@@ -20,6 +20,7 @@ type Span struct {
 	// Parts are the subranges to read. If it is empty, the whole range is read.
 	Parts   []plan.Span
 	Reverse bool
+	Groups  [][]uint32 // see plan.Access
 }
 
 // SpanOf returns the span that the operation described by a scans.
@@ -29,7 +30,7 @@ func SpanOf(a *plan.About, shard uint32) Span {
 		all = plan.Span{Lower: parts[0].Lower, Upper: parts[len(parts)-1].Upper}
 	}
 	lo, hi := mvcc.IndexSpan(shard, a.Table.ID, a.Access.Index, all.Lower, all.Upper)
-	return Span{Index: a.Access.Index, Lower: lo, Upper: hi, Parts: parts, Reverse: a.Reverse}
+	return Span{Index: a.Access.Index, Lower: lo, Upper: hi, Parts: parts, Reverse: a.Reverse, Groups: a.Access.Groups}
 }
 
 // Contains reports whether a prefix is within the span.
@@ -87,6 +88,7 @@ type Walker struct {
 	counted int64    // rows counted in the current part
 	steps   int
 	key     []byte
+	items   *itemWalk // does the whole walk if the span has Groups
 }
 
 type cursor struct {
@@ -102,6 +104,10 @@ func NewWalker(coll catalog.ID, shards ...Shard) (*Walker, error) {
 	if err := w.span.check(); err != nil {
 		return nil, err
 	}
+	if len(w.span.Groups) > 0 {
+		w.items = &itemWalk{coll: coll, shards: shards}
+		return w, nil
+	}
 	for i := range shards {
 		s := &shards[i]
 		c, err := s.View.Scan(s.Span.Lower, s.Span.Upper, s.Span.Reverse)
@@ -115,6 +121,9 @@ func NewWalker(coll catalog.ID, shards ...Shard) (*Walker, error) {
 
 // Next returns the next row, which is valid until the next call.
 func (w *Walker) Next(ctx context.Context) (prefix []byte, v mvcc.Version, ok bool, err error) {
+	if w.items != nil {
+		return w.items.next(ctx)
+	}
 	for {
 		switch w.steps++; {
 		case w.steps%256 == 0 && ctx.Err() != nil:
@@ -198,6 +207,9 @@ func (w *Walker) advance() error {
 
 // Close frees the cursors.
 func (w *Walker) Close() (err error) {
+	if w.items != nil {
+		return w.items.closeShard()
+	}
 	for _, c := range w.cursors {
 		err = errors.Join(err, c.Close())
 	}

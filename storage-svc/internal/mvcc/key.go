@@ -12,7 +12,8 @@
 //
 // Index 0 holds the collection's rows, whose key is the encoded primary key. A sequence has one
 // row, with an empty key. Other indexes hold entries, whose key consists of the encoded index
-// columns, the vshard (2 bytes) and the primary key. The unique-key entries of a unique index are
+// columns, the vshard (2 bytes) and the primary key. In an inverted index, the key consists of an
+// item and the primary key, and the payload is empty. The unique-key entries of a unique index are
 // stored like rows, under a separate ID (see plan.Claim).
 //
 // The version is the bitwise complement of the timestamp, so that the newest version comes first.

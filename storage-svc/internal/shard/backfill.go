@@ -13,8 +13,9 @@ import (
 // backfillRows is the number of rows that a backfill processes if the request sets no limit.
 const backfillRows = 1000
 
-// backfillBytes limits the size of the rows that a backfill holds in memory.
-const backfillBytes = 4 << 20
+// backfillBytes limits the size of the rows in one batch. Their entries in an inverted index can be
+// ten times as large.
+const backfillBytes = 1 << 20
 
 // backfill adds index entries for one batch of existing rows. If the request names a transaction,
 // that transaction has exclusive use of the table, and the backfill uses the rows that it sees.
@@ -45,9 +46,9 @@ func (s *Shard) backfill(ctx context.Context, req *wire.ExecuteRequest, op *plan
 		vshards = append(vshards, v.VShard())
 		if req.Txn.ID != (plan.TxnID{}) {
 			own = append(own, mvcc.Version{Value: append([]byte(nil), v.Value...)})
-			if size += len(v.Value); size > backfillBytes {
-				most = int64(len(prefixes))
-			}
+		}
+		if size += len(v.Value); size > backfillBytes {
+			most = int64(len(prefixes))
 		}
 		return true, nil
 	})

@@ -9,7 +9,7 @@ import (
 )
 
 // Inverted is a kind that splits values into items, such as the elements of an array, and stores an
-// entry for each item of a row. The entry's key is the item followed by the row's vshard and
+// entry for each item of a row. The entry's key is the item followed by the row's
 // primary key, so no item may be a prefix of another.
 type Inverted interface {
 	Filtering

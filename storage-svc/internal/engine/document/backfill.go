@@ -32,6 +32,9 @@ func (w *writer) backfillRow(tx engine.Tx, op *plan.BackfillIndex, prefix []byte
 		return dberr.New(dberr.SchemaChanged, "index %d is gone", op.Index)
 	}
 	w.after.Set(w.old, v.VShard(), mvcc.UserKey(prefix))
+	if x.Inverted() {
+		return w.backfillItems(tx, x, mvcc.UserKey(prefix), v.VShard())
+	}
 	key, val, err := x.Entry(w.indexHeader(x), w.ctx, &w.after)
 	if err != nil || key == nil {
 		return err

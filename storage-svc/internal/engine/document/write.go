@@ -6,6 +6,7 @@ import (
 	"nodedb.internal/services/base/dberr"
 	"nodedb.internal/services/rpc/wire"
 	"nodedb.internal/services/schema/index"
+	"nodedb.internal/services/schema/index/kind"
 	"nodedb.internal/services/schema/plan"
 	"nodedb.internal/services/sql/exec"
 	"nodedb.internal/services/sql/expr"
@@ -41,9 +42,10 @@ type writer struct {
 	wait   plan.LockWait
 	seen   map[string][]byte // by prefix; see saveSeenVersion
 
-	vals, old, next []value.Value
-	before, after   index.Row // the row whose index entries are being computed
-	batch           value.Batch
+	vals, old, next    []value.Value
+	before, after      index.Row // the row whose index entries are being computed
+	oldItems, newItems kind.Items
+	batch              value.Batch
 }
 
 // setter computes the new values of a row.
@@ -408,9 +410,10 @@ func (w *writer) matches(prefix []byte, v mvcc.Version) (bool, error) {
 }
 
 // isInIndexSpan reports whether a row's index entry is still within the scanned span. This needs a
-// separate check, because the filter omits the condition that the span represents.
+// separate check, because the filter omits the condition that the span represents. The filter
+// does include the conditions of an inverted index.
 func (w *writer) isInIndexSpan(prefix []byte, vshard uint16, v mvcc.Version) (bool, error) {
-	if w.index == nil {
+	if w.index == nil || !w.index.Ranged() {
 		return true, nil
 	}
 	var err error
