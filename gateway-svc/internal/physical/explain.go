@@ -229,7 +229,9 @@ func (r *Read) Explain(e *Explainer) *ExplainNode {
 		name += " backward"
 	}
 	x := (&ExplainNode{Name: name}).Add("on", r.Coll.Name)
-	if r.Access.Kind == ByIndex {
+	if r.Search != nil && r.Access.Kind != ByKey {
+		x = r.explainSearch(name)
+	} else if r.Access.Kind == ByIndex {
 		x.Add("index", r.Access.Index.Name).Add("using", r.Access.Index.Method)
 	}
 	if r.Selection != nil {

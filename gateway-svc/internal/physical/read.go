@@ -18,6 +18,8 @@ type Read struct {
 	Access Access
 	// Selection replaces Access for an engine that finds rows with an operation of its own.
 	Selection Selection
+	// Search, unless nil, finds the rows through the shadow of an index.
+	Search *Search
 	// Gate is a condition without an input row. Unless it is true, nothing is read and no key is
 	// computed.
 	Gate *exec.Compiled
@@ -94,6 +96,9 @@ func (r *Read) Open(ctx context.Context, x *Execution) (exec.Operator, error) {
 
 // scanOp returns the operation that reads the spans of the access, or nil if there are no spans.
 func (r *Read) scanOp(x *Execution, src plan.Source) (plan.Op, error) {
+	if r.Search != nil {
+		return r.searchOp(x, src)
+	}
 	a := &r.Access
 	if a.Items != nil {
 		return a.itemsOp(x, src)

@@ -45,9 +45,9 @@ type pastRead struct {
 }
 
 // recordRead adds what a request reads to the read set. Lookups for unique keys and foreign keys are not
-// recorded, because locks protect them.
+// recorded, because locks protect them. Neither are text statistics, which gateways also cache.
 func (x *Stmt) recordRead(r *physical.Request) error {
-	if x.t.level != Serializable || x.s.AsOf != 0 {
+	if x.t.level != Serializable || x.s.AsOf != 0 || r.Op.Kind() == plan.KindSearchCounts {
 		return nil
 	}
 	a := r.Op.About()

@@ -92,6 +92,10 @@ func maybeSmall(op plan.Op, parts []router.Part) bool {
 		return len(a.Keys) <= wire.SmallRows && bytes <= exec.BatchBytes // This ensures that no shard has two parts.
 	}
 	src, span := a.Source, a.Access.Span
+	if k := op.Kind(); k == plan.KindSearch || k == plan.KindSearchCounts {
+		// One search of a node's shadow costs much less than one per shard.
+		return src.Limit <= wire.SmallRows && (src.Limit > 0 || len(src.OrderBy) == 0)
+	}
 	if src.Limit > 0 && src.Limit <= wire.SmallRows && (src.Sorted > 0 || src.Aggregate == nil && len(src.OrderBy) == 0) {
 		return true
 	}

@@ -50,7 +50,7 @@ func (*Search) Kind() Kind       { return KindSearch }
 func (*SearchCounts) Kind() Kind { return KindSearchCounts }
 
 func (o *Search) About() About {
-	a := o.Source.aboutRead().withScan(Access{})
+	a := o.Source.aboutRead().withScan(o.Else)
 	a.AtLeader = true
 	return a
 }

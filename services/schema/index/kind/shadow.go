@@ -11,9 +11,8 @@ import (
 
 // Shadowed is an optional interface of a Kind whose indexes are searched through a Shadow.
 //
-// Such an index replicates only one small entry per row, which storage builds itself, so the
-// kind's methods for entries and spans are not called for it. Each process feeds the rows behind
-// those entries into its own Shadow. docs/internals/search.md describes the whole mechanism.
+// Such an index has no entries, and nothing of it is replicated. Each process feeds the rows that it
+// stores into its own Shadow. docs/internals/search.md describes the whole mechanism.
 type Shadowed interface {
 	// HasShadow reports whether x has a shadow. The other methods are called only if it does.
 	HasShadow(x *catalog.Index) bool
@@ -54,7 +53,8 @@ type Shadow interface {
 	// Memory returns the bytes in use, without the free space that later rows will reuse. It must
 	// be cheap.
 	Memory() int64
-	// Backlog returns the number of rows that wait for Maintain, for progress reports.
+	// Backlog returns the number of rows that wait for Maintain, for progress reports. It must be
+	// cheap.
 	Backlog() int
 	// Prepare validates and compiles the terms of a search, which all must hold. Its errors reach
 	// the client. It returns nil if the shadow cannot narrow the search, and storage then scans.
