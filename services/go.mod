@@ -29,7 +29,11 @@ require (
 	pgregory.net/rapid v1.3.0
 )
 
-require github.com/yuin/gopher-lua v1.1.2
+require (
+	github.com/blevesearch/snowballstem v0.9.0
+	github.com/rivo/uniseg v0.4.7
+	github.com/yuin/gopher-lua v1.1.2
+)
 
 require (
 	github.com/beorn7/perks v1.0.1 // indirect

@@ -36,7 +36,7 @@ func elemWidth(k Kind) int {
 	case Int2:
 		return 2
 	case Int4, Date, Float4, OID, XID, CID, Regclass, Regtype, Regproc, Regnamespace,
-		Regrole, Regprocedure, Regoper:
+		Regrole, Regprocedure, Regoper, Regconfig, Regdictionary:
 		return 4
 	}
 	return 8

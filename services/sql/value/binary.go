@@ -8,6 +8,7 @@ import (
 	"nodedb.internal/services/base/bytereader"
 	"nodedb.internal/services/base/dberr"
 	"nodedb.internal/services/sql/value/calendar"
+	"nodedb.internal/services/sql/value/tsearch"
 )
 
 // AppendBinary appends PostgreSQL's binary form of v, which is not NULL.
@@ -18,7 +19,7 @@ func AppendBinary(dst []byte, v Value) ([]byte, error) {
 		return append(dst, byte(v.n)), nil
 	case Int2:
 		return be.AppendUint16(dst, uint16(v.n)), nil
-	case Int4, Date, OID, XID, CID, Regclass, Regtype, Regproc, Regnamespace, Regrole, Regprocedure, Regoper:
+	case Int4, Date, OID, XID, CID, Regclass, Regtype, Regproc, Regnamespace, Regrole, Regprocedure, Regoper, Regconfig, Regdictionary:
 		return be.AppendUint32(dst, uint32(v.n)), nil
 	case Int8, Float8, Time, Timestamp, Timestamptz:
 		return be.AppendUint64(dst, uint64(v.n)), nil
@@ -42,6 +43,10 @@ func AppendBinary(dst []byte, v Value) ([]byte, error) {
 	case Vector:
 		dst = be.AppendUint16(dst, uint16(VectorLen(v)))
 		return append(append(dst, 0, 0), v.s...), nil
+	case TSVector:
+		return tsearch.Vector(v.s).AppendBinary(dst), nil
+	case TSQuery:
+		return tsearch.Query(v.s).AppendBinary(dst), nil
 	case Inet:
 		return appendInetBinary(dst, v.s), nil
 	case Void:
@@ -112,7 +117,7 @@ func (r *binaryReader) readValue(t Type, depth int) (Value, error) {
 		v.n = int64(r.readInt16())
 	case Int4:
 		v.n = int64(r.readInt32())
-	case OID, XID, CID, Regclass, Regtype, Regproc, Regnamespace, Regrole, Regprocedure, Regoper:
+	case OID, XID, CID, Regclass, Regtype, Regproc, Regnamespace, Regrole, Regprocedure, Regoper, Regconfig, Regdictionary:
 		v.n = int64(r.Uint32())
 	case Int8:
 		v.n = int64(r.Uint64())
@@ -169,6 +174,8 @@ func (r *binaryReader) readValue(t Type, depth int) (Value, error) {
 			return v, nil
 		}
 		return CheckVector(v)
+	case TSVector, TSQuery:
+		return r.readTextSearch(t.Kind)
 	case Inet:
 		return r.readInet()
 	case Void:

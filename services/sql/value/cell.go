@@ -7,6 +7,7 @@ import (
 	"nodedb.internal/services/sql/value/calendar"
 	"nodedb.internal/services/sql/value/internal/decimal"
 	"nodedb.internal/services/sql/value/internal/jsonscan"
+	"nodedb.internal/services/sql/value/tsearch"
 )
 
 // The cell form of a value that is not fixed: its string, except for
@@ -71,6 +72,10 @@ func checkCell(t Type, c string, depth int) bool {
 		return depth > 0 && checkArray(t.Elem, c, depth-1)
 	case Record:
 		return depth > 0 && checkRecord(c, depth-1)
+	case TSVector:
+		return tsearch.Vector(c).Valid()
+	case TSQuery:
+		return tsearch.Query(c).Valid()
 	}
 	return checkShallow(t, c)
 }
@@ -95,6 +100,8 @@ func checkShallow(t Type, c string) bool {
 		return len(c) >= 2
 	case Record:
 		return len(c) >= 3
+	case TSVector, TSQuery:
+		return len(c) >= 8
 	case Vector:
 		return len(c)%4 == 0 && len(c)/4 <= MaxVectorDims
 	case Bit, Varbit:
@@ -117,7 +124,7 @@ func checkFixed(k Kind, n int64) bool {
 		return int64(int16(n)) == n
 	case Int4, Date:
 		return int64(int32(n)) == n
-	case OID, XID, CID, Regclass, Regtype, Regproc, Regnamespace, Regrole, Regprocedure, Regoper:
+	case OID, XID, CID, Regclass, Regtype, Regproc, Regnamespace, Regrole, Regprocedure, Regoper, Regconfig, Regdictionary:
 		return int64(uint32(n)) == n
 	case Time:
 		return n >= 0 && n <= calendar.UsecPerDay

@@ -16,7 +16,7 @@
 //
 // This package contains only the formats, because Parse, Compare and the codecs need those of every
 // type. Computation on values is in the packages numeric, temporal and jsonb, which import this
-// one. Code that needs no Value is in calendar, timetext and internal, which this package imports.
+// one. Code that needs no Value is in calendar, timetext, tsearch and internal, which this package imports.
 //
 // Stored formats are permanent. The key, tuple and cell formats and the packed forms of numeric,
 // array, record and jsonb can change only under a new version or tag.

@@ -140,6 +140,11 @@ func (d *keyDecoder) readValue(t Type, depth int) Value {
 		return d.readJSON()
 	case Vector:
 		return d.readVector()
+	case TSVector, TSQuery:
+		if s := d.readString(); checkCell(t, s, 0) {
+			return Value{kind: t.Kind, s: s}
+		}
+		return d.fail()
 	case Bit, Varbit:
 		s := d.readString()
 		s = d.readRaw(4) + s

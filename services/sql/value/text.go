@@ -8,6 +8,7 @@ import (
 	"nodedb.internal/services/base/dberr"
 	"nodedb.internal/services/sql/value/internal/ascii"
 	"nodedb.internal/services/sql/value/timetext"
+	"nodedb.internal/services/sql/value/tsearch"
 )
 
 // Parse reads PostgreSQL's text form of type t. The typmod is not applied:
@@ -52,7 +53,7 @@ func Parse(t Type, s string, env *Env) (Value, error) {
 		return parseComposite(t, s, env)
 	case OID, XID, CID:
 		return parseOID(t.Kind, s)
-	case Regclass, Regtype, Regproc, Regnamespace, Regrole, Regprocedure, Regoper:
+	case Regclass, Regtype, Regproc, Regnamespace, Regrole, Regprocedure, Regoper, Regconfig, Regdictionary:
 		return parseReg(t.Kind, s, env.orDefault())
 	case Int2Vector:
 		return parseIntVector(t.Kind, Int2, s)
@@ -64,6 +65,8 @@ func Parse(t Type, s string, env *Env) (Value, error) {
 		return parseBits(t.Kind, s)
 	case Vector:
 		return parseVector(s)
+	case TSVector, TSQuery:
+		return parseTextSearch(t.Kind, s)
 	case Inet:
 		return parseInet(s)
 	case Enum:
@@ -104,12 +107,16 @@ func AppendText(dst []byte, v Value, env *Env) []byte {
 		return appendArray(dst, v, env)
 	case Record:
 		return appendRecord(dst, v, env)
-	case Regclass, Regtype, Regproc, Regnamespace, Regrole, Regprocedure, Regoper:
+	case Regclass, Regtype, Regproc, Regnamespace, Regrole, Regprocedure, Regoper, Regconfig, Regdictionary:
 		return appendReg(dst, v, env.orDefault())
 	case Bit, Varbit:
 		return appendBits(dst, v.s)
 	case Vector:
 		return appendVector(dst, v)
+	case TSVector:
+		return tsearch.Vector(v.s).AppendText(dst)
+	case TSQuery:
+		return tsearch.Query(v.s).AppendText(dst)
 	case Enum:
 		return appendEnum(dst, v, env.orDefault())
 	case Void, Null:

@@ -187,7 +187,7 @@ func (k Kind) IsFixed() bool { return k < kindCount && kinds[k].fixed }
 // IsReg reports whether the kind is one of the reg* types, which are OIDs displayed as names.
 func (k Kind) IsReg() bool {
 	switch k {
-	case Regclass, Regtype, Regproc, Regnamespace, Regrole, Regprocedure, Regoper:
+	case Regclass, Regtype, Regproc, Regnamespace, Regrole, Regprocedure, Regoper, Regconfig, Regdictionary:
 		return true
 	}
 	return false
