@@ -3,6 +3,7 @@ package physical
 import (
 	"context"
 
+	"nodedb.internal/gateway-svc/internal/trigger"
 	"nodedb.internal/services/schema/plan"
 	"nodedb.internal/services/sql/exec"
 	"nodedb.internal/services/sql/value"
@@ -25,30 +26,84 @@ type Action struct {
 	Key, At []int
 	Set     []exec.Compiled
 	Rewrite Rewrite
+
+	// RowByRow is set if the action fires Triggers or calls user-defined functions, and must therefore
+	// be run with RunRowByRow. Such an action can also be an ON DELETE CASCADE, which has no Set.
+	RowByRow bool
+	Triggers *trigger.Set
+}
+
+// RunRowByRow is like Run, and fires the action's triggers. It reads all rows before it writes one.
+func (a *Action) RunRowByRow(ctx context.Context, x *Execution, read func(sink func(*value.Batch) error) error, next func(old []value.Value) []value.Value) error {
+	if err := x.Nesting.Triggers.BeginStatement(a.Triggers); err != nil {
+		return err
+	}
+	var batches []*value.Batch
+	if err := read(KeepRows(x, &batches)); err != nil {
+		return err
+	}
+	w := x.newRowWriter(a.Rewrite.Maker.Coll, a.Rewrite.Maker, a.Triggers)
+	if err := w.finish(ctx, a.changeRows(ctx, w, batches, next)); err != nil {
+		return err
+	}
+	return x.Nesting.Triggers.EndStatement(a.Triggers)
+}
+
+func (a *Action) changeRows(ctx context.Context, w *rowWriter, batches []*value.Batch, next func(old []value.Value) []value.Value) (err error) {
+	keyColumns, readAt := len(a.Rewrite.KeyTypes), w.x.Nesting.writesTo(w.table)
+	keys := w.x.NewKeyReader(w.table, keyColumns, KeyOf)
+	var row []value.Value
+	var old lockedRow
+	for _, b := range batches {
+		for r := range b.N {
+			if !w.readLockedRow(&old, keys, b, r, 0, 0) {
+				continue
+			}
+			row = b.Row(row[:0], r)
+			stored := row[keyColumns:]
+			old.visible, old.checkedAt = w.visiblePart(old.visible, stored), readAt
+			if a.Set == nil {
+				_, err = w.delete(ctx, &old)
+			} else if err = a.assign(w.x, row, next); err == nil {
+				w.maker.clearGenerated(stored)
+				_, err = w.update(ctx, &old, stored)
+			}
+			if err != nil {
+				return err
+			}
+		}
+	}
+	return nil
+}
+
+// assign gives a row of Source its new values.
+func (a *Action) assign(x *Execution, row []value.Value, next func(old []value.Value) []value.Value) (err error) {
+	old := make([]value.Value, 0, 4)
+	for _, at := range a.Key {
+		old = append(old, row[at])
+	}
+	params := x.C.Params
+	x.C.Params = next(old)
+	for i := 0; i < len(a.At) && err == nil; i++ {
+		row[a.At[i]], err = a.Set[i].Eval(x.C, nil, 0)
+	}
+	x.C.Params = params
+	return err
 }
 
 // Run updates the rows of Source that read passes to its sink. next maps an old parent key to the
 // new one.
 func (a *Action) Run(ctx context.Context, x *Execution, read func(sink func(*value.Batch) error) error, next func(old []value.Value) []value.Value) error {
-	params := x.C.Params
-	defer func() { x.C.Params = params }()
 	n := &a.Rewrite
 	kr := &KeyReader{coll: n.Maker.Coll, encode: KeyOf, vals: make([]value.Value, len(n.KeyTypes)), seen: map[string]bool{}}
-	old := make([]value.Value, len(a.Key))
 	var row []value.Value
 	var w rewrittenRows
 	err := read(func(b *value.Batch) (err error) {
 		changed := value.NewBatch(b.Types(), b.N)
 		for r := range b.N {
 			row = b.Row(row[:0], r)
-			for i, at := range a.Key {
-				old[i] = row[at]
-			}
-			x.C.Params = next(old)
-			for i, at := range a.At {
-				if row[at], err = a.Set[i].Eval(x.C, nil, 0); err != nil {
-					return err
-				}
+			if err := a.assign(x, row, next); err != nil {
+				return err
 			}
 			changed.AppendRow(row)
 		}
@@ -57,5 +112,5 @@ func (a *Action) Run(ctx context.Context, x *Execution, read func(sink func(*val
 	if err != nil {
 		return err
 	}
-	return n.writeRows(ctx, x, &w)
+	return w.write(ctx, x, n.Maker.Coll)
 }

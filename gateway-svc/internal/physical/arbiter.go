@@ -27,18 +27,29 @@ type arbiterInserter struct {
 	policies *conflictPolicyChecker // nil if shards evaluate the policies
 }
 
-func (w *inserter) insertWithArbiters(ctx context.Context, in exec.Operator) error {
-	m := w.n.Maker
+func newArbiterInserter(w *inserter) (*arbiterInserter, error) {
+	c := w.n.Maker.Coll
 	a := &arbiterInserter{inserter: w, wrote: map[string]bool{}}
 	for _, id := range w.n.Arbiters {
-		x, err := index.New(m.Coll, m.Coll.Index(id))
+		x, err := index.New(c, c.Index(id))
 		if err != nil {
-			return err
+			return nil, err
 		}
 		a.arbiters = append(a.arbiters, x)
 	}
+	return a, nil
+}
+
+var errUpsertedTwice = dberr.New(dberr.CardinalityViolation, "ON CONFLICT DO UPDATE command cannot affect row a second time").
+	WithHint("Ensure that no rows proposed for insertion within the same command have duplicate constrained values.")
+
+func (w *inserter) insertWithArbiters(ctx context.Context, in exec.Operator) error {
+	m := w.n.Maker
+	a, err := newArbiterInserter(w)
+	if err != nil {
+		return err
+	}
 	if w.n.Replaced != nil {
-		var err error
 		if a.policies, err = newConflictPolicyChecker(w); err != nil {
 			return err
 		}
@@ -80,16 +91,19 @@ func (a *arbiterInserter) insertRow(ctx context.Context, r *plan.Row, vals []val
 			if len(a.conflict.Set) == 0 {
 				return nil
 			}
-			return dberr.New(dberr.CardinalityViolation, "ON CONFLICT DO UPDATE command cannot affect row a second time").
-				WithHint("Ensure that no rows proposed for insertion within the same command have duplicate constrained values.")
+			return errUpsertedTwice
 		}
 		there := owner.Row()
 		if a.policies != nil {
-			switch judged, err := a.checkConflictPolicies(ctx, plan.Key{VShard: there.VShard, Key: there.Key}, by, vals); {
-			case err != nil:
+			old, err := a.lockConflictingRow(ctx, there, by, vals)
+			if err != nil {
 				return err
-			case !judged:
+			}
+			if old == nil {
 				continue
+			}
+			if err := a.policies.checkUpdate(old, vals); err != nil {
+				return err
 			}
 		}
 		c := *a.conflict
@@ -126,20 +140,19 @@ func (a *arbiterInserter) tryInsert(ctx context.Context, r *plan.Row, vals []val
 		case n > 0:
 			a.wrote[string(plan.OwnerOf(r.VShard, r.Key))] = true
 			return nil, 0, nil
-		case a.policies != nil:
+		case a.policies != nil || a.n.Update != nil:
 			owner = plan.OwnerOf(r.VShard, r.Key)
 		}
 	}
 	return owner, by, a.releaseKeys(ctx, claimed)
 }
 
-// checkConflictPolicies locks the row that conflicts with the proposed row in the index by, and
-// returns an error unless the row policies allow the update. It returns false if the two rows no
-// longer conflict.
-func (a *arbiterInserter) checkConflictPolicies(ctx context.Context, there plan.Key, by catalog.ID, proposed []value.Value) (bool, error) {
-	old, err := a.policies.lockRow(ctx, there)
+// lockConflictingRow locks and returns the row that conflicts with the proposed row in the index by. It
+// returns nil if the two rows no longer conflict.
+func (a *arbiterInserter) lockConflictingRow(ctx context.Context, there plan.Key, by catalog.ID, proposed []value.Value) ([]value.Value, error) {
+	old, err := a.x.lockRow(ctx, plan.SourceOf(a.n.Maker.Coll, a.n.Maker.IDs), there)
 	if err != nil || old == nil {
-		return false, err
+		return nil, err
 	}
 	if i := slices.Index(a.n.Arbiters, by); i >= 0 {
 		var keys [2][]byte
@@ -147,15 +160,15 @@ func (a *arbiterInserter) checkConflictPolicies(ctx context.Context, there plan.
 			a.row.Set(vals, there.VShard, there.Key)
 			_, key, has, err := a.arbiters[i].UniqueKey(a.x.C, &a.row)
 			if err != nil || !has {
-				return false, err
+				return nil, err
 			}
 			keys[k] = key
 		}
 		if !bytes.Equal(keys[0], keys[1]) {
-			return false, nil
+			return nil, nil
 		}
 	}
-	return true, a.policies.checkUpdate(old, proposed)
+	return old, nil
 }
 
 // reserveKeys reserves a row's keys in the arbiter indexes. It stops at the first key that another row

@@ -19,6 +19,9 @@ const longParam = 1 << 10
 func (x *Execution) begin(ctx context.Context, p *Prepared) {
 	x.prepared = p
 	x.affected = 0
+	if x.Nesting != nil {
+		x.Nesting.run = x
+	}
 	x.C.Memory = x.Memory
 	x.params, x.long = x.C.Params, false
 	for i, v := range x.C.Params {

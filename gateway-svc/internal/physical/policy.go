@@ -43,9 +43,8 @@ func valueOf(c *expr.Ctx, x expr.Expr) (expr.Expr, error) {
 // computes the row that the shard would produce from the locked row, so that a rejected row is
 // never written. Otherwise a constraint violation could reveal hidden rows.
 type conflictPolicyChecker struct {
-	n      *Insert
-	x      *Execution
-	source plan.Source
+	n *Insert
+	x *Execution
 	// where and set are evaluated over pair, which holds the existing row followed by the proposed
 	// row.
 	where *exec.Compiled // nil if there is no WHERE clause
@@ -58,10 +57,9 @@ type conflictPolicyChecker struct {
 func newConflictPolicyChecker(w *inserter) (*conflictPolicyChecker, error) {
 	m := w.n.Maker
 	j := &conflictPolicyChecker{
-		n: w.n, x: w.x, source: plan.SourceOf(m.Coll, m.IDs),
+		n: w.n, x: w.x,
 		pair: value.NewBatch(slices.Concat(m.Types, m.Types), 1), one: value.NewBatch(m.Types, 1),
 	}
-	j.source.Lock = plan.ForNoKeyUpdate
 	for _, a := range w.conflict.Set {
 		f, err := exec.Compile(a.Value)
 		if err != nil {
@@ -78,14 +76,18 @@ func newConflictPolicyChecker(w *inserter) (*conflictPolicyChecker, error) {
 }
 
 // lockRow locks a row and returns its latest version, or nil if it has been deleted.
-func (j *conflictPolicyChecker) lockRow(ctx context.Context, key plan.Key) (row []value.Value, err error) {
-	rows, err := j.x.Remote.Read(ctx, &Request{Op: &plan.PointGet{Source: j.source, Keys: []plan.Key{key}}})
+func (x *Execution) lockRow(ctx context.Context, source plan.Source, key plan.Key) (row []value.Value, err error) {
+	source.Lock = plan.ForNoKeyUpdate
+	rows, err := x.Remote.Read(ctx, &Request{Op: &plan.PointGet{Source: source, Keys: []plan.Key{key}}})
 	if err != nil {
 		return nil, err
 	}
 	err = exec.Drain(ctx, rows, func(b *value.Batch) error {
-		for i := 0; b.N > 0 && i < len(b.Cols); i++ {
-			row = append(row, b.Cols[i].At(0).Clone())
+		if b.N > 0 {
+			row = make([]value.Value, len(b.Cols))
+			for i := range row {
+				row[i] = b.Cols[i].At(0).Clone()
+			}
 		}
 		return nil
 	})

@@ -39,6 +39,8 @@ type Prepared struct {
 	Identities []catalog.ID
 	// Modes holds the table lock mode for each of Tables that the statement does more than read.
 	Modes map[catalog.ID]lock.Mode
+	// Cascades lists the statement's writes that can set off referential actions.
+	Cascades []Cascade
 	// Names records how the names in the statement were resolved, in lookup order. An ID of 0 means
 	// that the name was not found. The plan is stale if any of these results changes.
 	Names    []NameRef
@@ -184,9 +186,12 @@ type Execution struct {
 	// Prepared.ReadsSessionObjects is set.
 	SessionObjects *rpcclient.SessionObjects
 	Sizes          Sizes // may be nil
+	// Nesting must be set if the plan has Shape.Nests, or if one of its Cascades can reach a trigger.
+	Nesting *Nesting
 
 	prepared *Prepared
 	affected int64
+	inputRow int // the position in the last batch of Input of the row that a rowWriter is writing
 	// params holds the parameters that are sent with requests. If long is set, large parameters are
 	// omitted from it, and are instead substituted into the expressions that refer to them.
 	params  []value.Value
@@ -220,6 +225,9 @@ func (p *Prepared) Run(ctx context.Context, x *Execution, sink func(*value.Batch
 	op, err := x.Open(ctx, p.Root)
 	if err != nil {
 		return 0, err
+	}
+	if x.Nesting != nil && p.Shape.Writes != None {
+		op = x.fireAfterTriggers(op)
 	}
 	var rows int64
 	err = exec.Drain(ctx, op, func(b *value.Batch) error {

@@ -31,6 +31,12 @@ type Remote interface {
 	// RowIDs fills dst with new hidden row IDs. A row ID contains its vshard. A few IDs get a vshard
 	// on the transaction's primary shard, and many IDs are spread over all shards.
 	RowIDs(ctx context.Context, dst []int64) error
+	// ClaimKeys writes the unique-key entries of the rows that were written so far. It includes
+	// deferrable keys for the tables for which changes is true.
+	ClaimKeys(ctx context.Context, changes func(table catalog.ID) bool) error
+	// EnforceKeys enforces the unique keys and foreign keys of the rows that were written so far, which
+	// includes running referential actions.
+	EnforceKeys(ctx context.Context) error
 }
 
 // Request is one operation for all shards that it involves. It must not be modified after it has

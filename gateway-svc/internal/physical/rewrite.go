@@ -64,6 +64,9 @@ func (k *KeyReader) Take(b *value.Batch, i int) (plan.Key, bool) {
 
 // Open creates the operator.
 func (n *Rewrite) Open(ctx context.Context, x *Execution) (exec.Operator, error) {
+	if n.RowByRow {
+		return &writeOperator{run: func(ctx context.Context, out *[]*value.Batch) error { return n.runRowByRow(ctx, x, out) }}, nil
+	}
 	in, err := x.openWriteInput(ctx, n.Input)
 	if err != nil {
 		return nil, err
@@ -78,6 +81,16 @@ type rewrittenRows struct {
 	oldKeys []plan.Key // the old keys of the rows whose key has changed
 }
 
+// add records the new version of the row that has the key old, and returns the memory that it needs.
+func (w *rewrittenRows) add(old plan.Key, r plan.Row) int {
+	if string(r.Key) == string(old.Key) {
+		w.sameKey = append(w.sameKey, r)
+	} else {
+		w.newKey, w.oldKeys = append(w.newKey, r), append(w.oldKeys, old)
+	}
+	return len(r.Key) + len(r.Tuple) + 64
+}
+
 // run reads the whole input before it writes, so that it does not see its own writes.
 func (n *Rewrite) run(ctx context.Context, x *Execution, in exec.Operator, out *[]*value.Batch) error {
 	kr := x.NewKeyReader(n.Maker.Coll, len(n.KeyTypes), KeyOf)
@@ -86,7 +99,7 @@ func (n *Rewrite) run(ctx context.Context, x *Execution, in exec.Operator, out *
 	if err != nil {
 		return err
 	}
-	return n.writeRows(ctx, x, &w)
+	return w.write(ctx, x, n.Maker.Coll)
 }
 
 func (n *Rewrite) collectRows(x *Execution, kr *KeyReader, b *value.Batch, w *rewrittenRows, out *[]*value.Batch) error {
@@ -118,12 +131,7 @@ func (n *Rewrite) collectRows(x *Execution, kr *KeyReader, b *value.Batch, w *re
 	}
 	size := 0
 	for i, r := range rows {
-		size += len(r.Key) + len(r.Tuple) + 64
-		if string(r.Key) == string(old[i].Key) {
-			w.sameKey = append(w.sameKey, r)
-		} else {
-			w.newKey, w.oldKeys = append(w.newKey, r), append(w.oldKeys, old[i])
-		}
+		size += w.add(old[i], r)
 	}
 	if err := x.Memory.Use(size, "UPDATE"); err != nil {
 		return err
@@ -135,10 +143,9 @@ func (n *Rewrite) collectRows(x *Execution, kr *KeyReader, b *value.Batch, w *re
 	return KeepRows(x, out)(&value.Batch{Cols: append(append([]value.Vec(nil), made.Cols...), extra...), N: made.N})
 }
 
-// writeRows deletes the rows whose key changes, overwrites the rows whose key is unchanged, and then
+// write deletes the rows whose key changes, overwrites the rows whose key is unchanged, and then
 // inserts the deleted rows under their new keys. A new key that already exists is an error.
-func (n *Rewrite) writeRows(ctx context.Context, x *Execution, w *rewrittenRows) error {
-	c := n.Maker.Coll
+func (w *rewrittenRows) write(ctx context.Context, x *Execution, c *catalog.Collection) error {
 	if len(w.oldKeys) > 0 {
 		op := &plan.PointDelete{Source: plan.Source{Table: TableOf(c)}, Keys: SortKeys(slices.Clone(w.oldKeys))}
 		if _, err := x.Remote.Write(ctx, &Request{Op: op}, nil); err != nil {
@@ -167,6 +174,9 @@ func (n *Rewrite) writeRows(ctx context.Context, x *Execution, w *rewrittenRows)
 
 // Open creates the operator.
 func (n *DeleteKeys) Open(ctx context.Context, x *Execution) (exec.Operator, error) {
+	if n.RowByRow {
+		return &writeOperator{run: func(ctx context.Context, out *[]*value.Batch) error { return n.runRowByRow(ctx, x, out) }}, nil
+	}
 	in, err := x.openWriteInput(ctx, n.Input)
 	if err != nil {
 		return nil, err

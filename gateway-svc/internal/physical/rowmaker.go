@@ -21,6 +21,9 @@ type RowMaker struct {
 	// Policy is evaluated over Columns, and returns an error for a row that the row policies reject.
 	// It is nil if no policy applies.
 	Policy *exec.Compiled
+	// Folded holds the assignments of the BEFORE INSERT triggers that are not fired (see trigger.Fold).
+	// All of them are evaluated over the row as it is after its defaults.
+	Folded []FoldedColumn
 	keyAt  []int // positions of the primary key's columns
 }
 
@@ -32,6 +35,12 @@ type RowColumn struct {
 	Default   *exec.Compiled // evaluated without an input row
 	Generated *exec.Compiled // evaluated over the row's Columns
 	NotNull   bool
+}
+
+// FoldedColumn is the value that triggers assign to the column at position At.
+type FoldedColumn struct {
+	At    int
+	Value exec.Compiled
 }
 
 // Check is a CHECK constraint over the row's Columns.
@@ -62,17 +71,11 @@ func (m *RowMaker) Init() *RowMaker {
 // them.
 func (m *RowMaker) Fill(x *Execution, in, rows *value.Batch) error {
 	rows.Reset(m.Types)
-	generated := false
 	for i := range m.Columns {
 		c := &m.Columns[i]
 		switch {
 		case c.Input >= 0:
 			rows.Cols[i].AppendVec(&in.Cols[c.Input])
-		case c.Generated != nil:
-			generated = true
-			for range in.N {
-				rows.Cols[i].Append(value.Value{})
-			}
 		case c.Default != nil:
 			for range in.N {
 				v, err := c.Default.Eval(x.C, nil, 0)
@@ -88,24 +91,67 @@ func (m *RowMaker) Fill(x *Execution, in, rows *value.Batch) error {
 		}
 	}
 	rows.N = in.N
-	if generated {
-		for i := range m.Columns {
-			g := m.Columns[i].Generated
-			if g == nil {
-				continue
+	return m.completeRows(x, rows)
+}
+
+// appendGivenRow appends to dst one row of in with its defaults, as Fill would before it completes the row.
+func (m *RowMaker) appendGivenRow(x *Execution, dst []value.Value, in []value.Vec, row int) (_ []value.Value, err error) {
+	for i := range m.Columns {
+		var v value.Value
+		if c := &m.Columns[i]; c.Input >= 0 {
+			v = in[c.Input].At(row)
+		} else if c.Default != nil {
+			if v, err = c.Default.Eval(x.C, nil, 0); err != nil {
+				return nil, err
 			}
-			v := value.NewVec(m.Types[i], rows.N)
-			for r := range rows.N {
-				val, err := g.Eval(x.C, rows, r)
-				if err != nil {
-					return x.AtInputRow(r, err)
-				}
-				v.Append(val)
+		}
+		dst = append(dst, v)
+	}
+	return dst, nil
+}
+
+// clearGenerated sets the generated columns of a row to NULL, which is how BEFORE triggers see them.
+func (m *RowMaker) clearGenerated(row []value.Value) {
+	for i := range m.Columns {
+		if m.Columns[i].Generated != nil {
+			row[i] = value.Value{}
+		}
+	}
+}
+
+// completeRows applies the folded triggers to rows that have their defaults, computes their generated
+// columns and checks them.
+func (m *RowMaker) completeRows(x *Execution, rows *value.Batch) (err error) {
+	folded := make([]value.Vec, len(m.Folded))
+	for i := range m.Folded {
+		if folded[i], err = m.computeColumn(x, rows, m.Folded[i].At, &m.Folded[i].Value); err != nil {
+			return err
+		}
+	}
+	for i := range m.Folded {
+		rows.Cols[m.Folded[i].At] = folded[i]
+	}
+	for i := range m.Columns {
+		if g := m.Columns[i].Generated; g != nil {
+			if rows.Cols[i], err = m.computeColumn(x, rows, i, g); err != nil {
+				return err
 			}
-			rows.Cols[i] = v
 		}
 	}
 	return m.checkRows(x, rows)
+}
+
+// computeColumn evaluates the values of the column at position at.
+func (m *RowMaker) computeColumn(x *Execution, rows *value.Batch, at int, e *exec.Compiled) (value.Vec, error) {
+	v := value.NewVec(m.Types[at], rows.N)
+	for r := range rows.N {
+		val, err := e.Eval(x.C, rows, r)
+		if err != nil {
+			return v, x.AtInputRow(r, err)
+		}
+		v.Append(val)
+	}
+	return v, nil
 }
 
 func (m *RowMaker) checkRows(x *Execution, rows *value.Batch) error {
@@ -142,7 +188,7 @@ func (m *RowMaker) checkRows(x *Execution, rows *value.Batch) error {
 // AtInputRow adds the input location of row i to an error, if the rows come from COPY FROM.
 func (x *Execution) AtInputRow(i int, err error) error {
 	if e, ok := dberr.As(err); ok && x.Input != nil && e.Context == "" {
-		return e.WithContext("%s", x.Input.Places().Row(i))
+		return e.WithContext("%s", x.Input.Places().Row(x.inputRow+i))
 	}
 	return err
 }

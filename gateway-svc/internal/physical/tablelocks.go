@@ -63,7 +63,7 @@ func alteredTables(snap *catalog.Snapshot, c *catalog.Change) (ids []catalog.ID,
 	switch {
 	case c.CreateIndex != nil:
 		return []catalog.ID{c.CreateIndex.Collection}, lock.Share
-	case c.AlterCollection != nil && referencedTables(c) != nil:
+	case c.AlterCollection != nil && (referencedTables(c) != nil || onlyChangesFiring(c.AlterCollection)):
 		return []catalog.ID{c.AlterCollection.ID}, lock.ShareRowExclusive
 	case c.AlterCollection != nil:
 		ids = []catalog.ID{c.AlterCollection.ID}
@@ -79,4 +79,12 @@ func alteredTables(snap *catalog.Snapshot, c *catalog.Change) (ids []catalog.ID,
 		}
 	}
 	return ids, lock.AccessExclusive
+}
+
+// onlyChangesFiring reports whether a change only creates, enables or disables triggers, which does not
+// concern readers.
+func onlyChangesFiring(x *catalog.AlterCollection) bool {
+	return !slices.ContainsFunc(x.Actions, func(a catalog.Action) bool {
+		return a.PutTrigger == nil && (a.AlterTrigger == nil || a.AlterTrigger.Mode == "")
+	})
 }

@@ -5,6 +5,7 @@ import (
 	"io"
 	"slices"
 
+	"nodedb.internal/gateway-svc/internal/trigger"
 	"nodedb.internal/services/base/dberr"
 	"nodedb.internal/services/schema/catalog"
 	"nodedb.internal/services/schema/plan"
@@ -28,6 +29,11 @@ type (
 		// Replaced and Replacing are like Maker.Policy, for the existing row and for the row that
 		// replaces it. They are nil if shards evaluate the policies as part of Conflict.
 		Replaced, Replacing *exec.Compiled
+		// RowByRow is set if triggers or functions must run between the rows. It is required for Triggers
+		// that need rows, and for Update, which replaces the assignments of Conflict.
+		RowByRow bool
+		Triggers *trigger.Set
+		Update   *ConflictUpdate
 		// Returning is set if the node returns the written rows, with all columns of Maker.
 		Returning bool
 		Out       []value.Type
@@ -56,8 +62,11 @@ type (
 	// when shards cannot compute the new values or when the primary key changes.
 	//
 	// Each input row has the columns of the old key, then the new values for Maker, and then any
-	// extra columns to return. A row that appears twice is updated once.
+	// extra columns to return. A row that appears twice is updated once. With RowByRow, the old values
+	// of the public columns precede the extra columns.
 	Rewrite struct {
+		RowByRow  bool // as in Insert
+		Triggers  *trigger.Set
 		Input     Node
 		Maker     *RowMaker // its input positions start after the key columns
 		KeyTypes  []value.Type
@@ -67,8 +76,11 @@ type (
 	}
 
 	// DeleteKeys deletes the rows whose keys are in the leading columns of its input. It returns the
-	// remaining columns.
+	// remaining columns. With RowByRow, those begin with the Visible public columns of the row.
 	DeleteKeys struct {
+		RowByRow bool // as in Insert
+		Triggers *trigger.Set
+		Visible  int
 		Input    Node
 		Coll     *catalog.Collection
 		KeyTypes []value.Type
@@ -79,7 +91,8 @@ type (
 	Truncate struct {
 		Colls []*catalog.Collection
 		// Instead has the operations for the collections whose engines do not use plan.Truncate.
-		Instead map[catalog.ID]plan.Op
+		Instead  map[catalog.ID]plan.Op
+		Triggers []*trigger.Set
 	}
 )
 
@@ -98,6 +111,11 @@ func (x *Execution) openWriteInput(ctx context.Context, n Node) (exec.Operator, 
 	if err != nil || !x.BufferInput {
 		return in, err
 	}
+	return x.bufferRows(in), nil
+}
+
+// bufferRows returns an operator that reads all rows of in before it yields the first.
+func (x *Execution) bufferRows(in exec.Operator) exec.Operator {
 	kept := &exec.Replay{Input: in, Memory: x.Memory}
 	var op exec.Operator
 	return exec.SourceFunc(func(ctx context.Context, b *value.Batch) error {
@@ -108,7 +126,7 @@ func (x *Execution) openWriteInput(ctx context.Context, n Node) (exec.Operator, 
 			}
 		}
 		return op.Next(ctx, b)
-	}), nil
+	})
 }
 
 // OpenWrite returns the operator of an engine's write node. The operator calls run with the rows of
@@ -169,6 +187,9 @@ const (
 
 // Open creates the operator.
 func (n *Insert) Open(ctx context.Context, x *Execution) (exec.Operator, error) {
+	if n.RowByRow {
+		return &writeOperator{run: func(ctx context.Context, out *[]*value.Batch) error { return n.runRowByRow(ctx, x, out) }}, nil
+	}
 	in, err := x.openWriteInput(ctx, n.Input)
 	if err != nil {
 		return nil, err
@@ -208,9 +229,10 @@ type inserter struct {
 	locations []inputLocations // the input locations of pending, for COPY FROM
 }
 
-// inputLocations holds the input locations of the pending rows from index begin onward.
+// inputLocations holds the input locations of the pending rows from index begin onward. The first
+// location in Places belongs to the index origin.
 type inputLocations struct {
-	begin int
+	origin, begin int
 	Places
 }
 
@@ -230,7 +252,7 @@ func (w *inserter) run(ctx context.Context, in exec.Operator) error {
 		}
 		before := len(w.pending)
 		if w.x.Input != nil {
-			w.locations = append(w.locations, inputLocations{before, w.x.Input.Places()})
+			w.locations = append(w.locations, inputLocations{before, before, w.x.Input.Places()})
 		}
 		var err error
 		if w.pending, err = m.Encode(w.x, &rows, hidden, w.pending); err != nil {
@@ -319,7 +341,7 @@ func (w *inserter) locateDuplicate(err error) error {
 	}
 	for k := len(w.locations) - 1; k >= 0 && found >= 0; k-- {
 		if g := w.locations[k]; g.begin <= found {
-			return e.WithContext("%s", g.Line(found-g.begin))
+			return e.WithContext("%s", g.Line(found-g.origin))
 		}
 	}
 	return err
@@ -466,12 +488,22 @@ func (n *BulkDelete) Open(_ context.Context, x *Execution) (exec.Operator, error
 func (n *Truncate) Open(_ context.Context, x *Execution) (exec.Operator, error) {
 	return exec.SourceFunc(func(ctx context.Context, b *value.Batch) error {
 		b.Truncate(0)
+		for _, s := range n.Triggers {
+			if err := x.Nesting.Triggers.BeginStatement(s); err != nil {
+				return err
+			}
+		}
 		for _, c := range n.Colls {
 			op := n.Instead[c.ID]
 			if op == nil {
 				op = &plan.Truncate{Table: TableOf(c)}
 			}
 			if _, err := x.Remote.Write(ctx, &Request{Op: op}, nil); err != nil {
+				return err
+			}
+		}
+		for _, s := range n.Triggers {
+			if err := x.Nesting.Triggers.EndStatement(s); err != nil {
 				return err
 			}
 		}

@@ -13,7 +13,7 @@ import (
 
 // Action plans the referential action SET NULL, SET DEFAULT or ON UPDATE CASCADE for the given
 // columns of a foreign key.
-func Action(snap *catalog.Snapshot, r catalog.Reference, action catalog.RefAction, columns []uint32) (a *physical.Action, err error) {
+func Action(snap *catalog.Snapshot, r catalog.Reference, action catalog.RefAction, columns []uint32, replica bool) (a *physical.Action, err error) {
 	b, c := newBinder(&Context{Snapshot: snap}, ""), r.Child
 	read, input := slices.Clone(c.PrimaryKey), map[uint32]int{}
 	for i := range c.Columns {

@@ -80,7 +80,9 @@ func (nopRemote) Write(context.Context, *physical.Request, func(*value.Batch) er
 
 func (nopRemote) Moved(*catalog.Collection, []plan.Key, []plan.Row) {}
 
-func (nopRemote) RowIDs(context.Context, []int64) error { return nil }
+func (nopRemote) ClaimKeys(context.Context, func(catalog.ID) bool) error { return nil }
+func (nopRemote) EnforceKeys(context.Context) error                      { return nil }
+func (nopRemote) RowIDs(context.Context, []int64) error                  { return nil }
 
 // BenchmarkCachedPointSelect measures running a cached plan, without the work of the shard.
 func BenchmarkCachedPointSelect(b *testing.B) { benchRun(b, pointSelect, value.NewInt(value.Int4, 1)) }

@@ -37,6 +37,9 @@ func newMemory() *memory {
 	return &memory{rows: map[catalog.ID]map[string]memRow{}, kv: map[catalog.ID]map[string][]byte{}}
 }
 
+func (*memory) ClaimKeys(context.Context, func(catalog.ID) bool) error { return nil }
+func (*memory) EnforceKeys(context.Context) error                      { return nil }
+
 func (m *memory) RowIDs(_ context.Context, dst []int64) error {
 	for i := range dst {
 		m.nextRow++

@@ -6,6 +6,7 @@ import (
 	"slices"
 
 	"nodedb.internal/gateway-svc/internal/physical"
+	"nodedb.internal/gateway-svc/internal/trigger"
 	"nodedb.internal/services/base/dberr"
 	"nodedb.internal/services/schema/catalog"
 	"nodedb.internal/services/schema/plan"
@@ -53,19 +54,21 @@ func (s *constraintWork) runAction(ctx context.Context, l removedKeys) (err erro
 	}
 	s.acted = true
 	s.x.expectKeyChanges(tableOf(l.Child))
-	if action == catalog.RefCascade && l.rows == nil {
+	if deletes := action == catalog.RefCascade && l.rows == nil; deletes && trigger.Select(l.Child, catalog.DeleteEvent, nil, s.x.s.Replica) != nil {
+		columns = nil
+	} else if deletes {
 		return s.forChildren(ctx, l.link, l.keys, childWork{src: plan.SourceOf(l.Child, columns), op: func(src plan.Source, a plan.Access) plan.Op {
 			src.Project = nil
 			return &plan.BulkDelete{Source: src, Access: a}
 		}})
 	}
-	if action != catalog.RefCascade {
+	if action != catalog.RefCascade || l.rows == nil {
 		next = nil
 	} else if s.cascades++; s.cascades > maxCascades {
 		return dberr.New(dberr.ProgramLimitExceeded, "a key update cascaded more than %d times", maxCascades).
 			WithHint("Check for a cycle of foreign keys with ON UPDATE CASCADE.").WithConstraint(l.Key.Name)
 	}
-	a, err := s.x.t.c.planAction(s.x.s.Snapshot, l.Reference, action, columns)
+	a, err := s.x.t.c.planAction(s.x.s.Snapshot, l.Reference, action, columns, s.x.s.Replica)
 	if err != nil {
 		return err
 	}
@@ -105,6 +108,9 @@ func (l removedKeys) changedKeys() (keys [][]byte, next map[string][]value.Value
 // each old key to the new one.
 func (s *constraintWork) updateChildren(ctx context.Context, l removedKeys, a *physical.Action, next map[string][]value.Value) error {
 	x := s.x
+	if a.RowByRow {
+		return s.runRowByRow(ctx, l, a, next)
+	}
 	if a.InPlace != nil && len(next) <= 1 {
 		var err error
 		if a.InPlace.Checks, err = physical.BindChecks(x.s.C, a.InPlace.Checks); err != nil {
@@ -119,19 +125,34 @@ func (s *constraintWork) updateChildren(ctx context.Context, l removedKeys, a *p
 	}
 	// Read all rows before writing any, because the new key of some rows may be the old key of
 	// others.
-	run := &physical.Execution{C: x.s.C, Remote: x, Snapshot: x.s.Snapshot, Memory: x.s.Memory}
-	return a.Run(ctx, run, func(sink func(*value.Batch) error) error {
-		return s.forChildren(ctx, l.link, l.keys, childWork{src: a.Source, op: readOf, sink: sink})
-	}, func(old []value.Value) []value.Value {
-		key, _ := l.Key.ParentKey(l.parent, old)
-		return next[string(l.parent.AppendKey(nil, key))]
-	})
+	return a.Run(ctx, s.newExecution(), s.childReader(ctx, l, a), l.newKeyOf(next))
 }
 
-// checkLoss fails if a child row refers to a removed key, unless an update has given that key to
-// another parent row.
+// newExecution returns the Execution in which the gateway computes the rows of a referential action.
+func (s *constraintWork) newExecution() *physical.Execution {
+	st := &s.x.s
+	return &physical.Execution{C: st.C, Remote: s.x, Snapshot: st.Snapshot, Memory: st.Memory, Nesting: st.Nesting}
+}
+
+// childReader returns a function that reads and locks the rows that refer to the removed keys.
+func (s *constraintWork) childReader(ctx context.Context, l removedKeys, a *physical.Action) func(sink func(*value.Batch) error) error {
+	return func(sink func(*value.Batch) error) error {
+		return s.forChildren(ctx, l.link, l.keys, childWork{src: a.Source, op: readOf, sink: sink})
+	}
+}
+
+// newKeyOf returns a function that looks up in next the parent key to which a child row refers.
+func (l removedKeys) newKeyOf(next map[string][]value.Value) func(old []value.Value) []value.Value {
+	return func(old []value.Value) []value.Value {
+		key, _ := l.Key.ParentKey(l.parent, old)
+		return next[string(l.parent.AppendKey(nil, key))]
+	}
+}
+
+// checkLoss fails if a child row refers to a removed key, unless an update or a nested statement
+// has given that key to another parent row.
 func (s *constraintWork) checkLoss(ctx context.Context, l removedKeys) (err error) {
-	if l.rows != nil {
+	if l.rows != nil || s.x.s.Nesting != nil {
 		if l.keys, err = s.x.lockParents(ctx, l.link, l.keys); err != nil {
 			return err
 		}

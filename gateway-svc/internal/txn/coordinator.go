@@ -38,9 +38,10 @@ type Oracle interface {
 }
 
 // ActionPlanner plans what SET NULL, SET DEFAULT or ON UPDATE CASCADE writes to some columns of a
-// foreign key. planner.Action is one. It is injected so that planned code can run inside a
+// foreign key. Without columns, it plans an ON DELETE CASCADE that fires triggers. replica is as in
+// Statement. planner.Action is one. It is injected so that planned code can run inside a
 // transaction without this package importing the planner.
-type ActionPlanner func(snap *catalog.Snapshot, r catalog.Reference, action catalog.RefAction, columns []uint32) (*physical.Action, error)
+type ActionPlanner func(snap *catalog.Snapshot, r catalog.Reference, action catalog.RefAction, columns []uint32, replica bool) (*physical.Action, error)
 
 // Deps are the dependencies of a Coordinator.
 type Deps struct {

@@ -35,6 +35,9 @@ type deferrals struct {
 	// unclaimed holds the changes to the keys of deferred unique indexes, in the order in which they
 	// were made.
 	unclaimed []unclaimed
+	// events holds the events of deferred constraint triggers, which need eventBytes of memory.
+	events     []DeferredEvent
+	eventBytes int64
 }
 
 type unclaimed struct {

@@ -23,7 +23,7 @@ type constraintWork struct {
 	losses   []removedKeys // removed keys that await their referential action, in order of removal
 	unheld   []removedKeys // removed keys that no row may refer to at the end
 	refers   []claims      // parent keys that the written rows refer to
-	acted    bool          // an action has run, so a referencing row may have been deleted or changed
+	acted    bool          // an action or a nested statement may have run, so a referencing row may have been deleted or changed
 	cascades int           // number of ON UPDATE CASCADE steps so far
 	ts       uint64        // fetched after all parents that lost keys were locked; 0 if not fetched yet
 }
@@ -34,7 +34,7 @@ func (x *Stmt) settleKeys(ctx context.Context, goesOn bool) (err error) {
 	defer panics.Recover(&err) // Finish must still end the statement.
 	x.settling.Store(true)
 	defer x.settling.Store(false)
-	s := constraintWork{x: x}
+	s := constraintWork{x: x, acted: x.s.Nesting != nil}
 	for {
 		if err := s.takeChangedKeys(ctx); err != nil {
 			return err
@@ -160,7 +160,8 @@ func (x *Stmt) Moved(c *catalog.Collection, from []plan.Key, to []plan.Row) {
 	}
 	x.mu.Lock()
 	defer x.mu.Unlock()
-	keys := x.claims[len(x.claims)-1].keys
+	last := &x.claims[len(x.claims)-1]
+	keys := last.keys[last.later:]
 	for i := range keys {
 		switch k := &keys[i]; {
 		case len(k.To) > 0: // The key belongs to an earlier part of the statement.

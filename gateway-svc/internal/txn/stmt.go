@@ -46,6 +46,10 @@ type Statement struct {
 	// them.
 	C      *expr.Ctx
 	Memory *exec.Budget
+	// Nesting is the statement's physical.Execution.Nesting. Replica is set if session_replication_role
+	// is replica. Referential actions use both to fire triggers.
+	Nesting *physical.Nesting
+	Replica bool
 	// Session identifies the statement's session, and is sent as wire.ExecuteRequest.Session. Tables
 	// may be nil.
 	Session uint64

@@ -18,6 +18,7 @@ type claims struct {
 	table plan.Table
 	keys  plan.OwnedKeys
 	later int // number of leading keys that claimNow has left for the end of the statement
+	swept int // number of leading keys among which there is no unique key, not even a deferrable one
 }
 
 // maxClaims limits the keys that wait for the end of a statement. Once soonClaims keys have
@@ -88,20 +89,24 @@ func (x *Stmt) claimSoon(ctx context.Context, a *plan.About) error {
 // CONFLICT must see which row owns each key.
 func (x *Stmt) claimNow(ctx context.Context) error {
 	for i := range x.claims {
-		if err := x.claimOf(ctx, &x.claims[i]); err != nil {
+		if err := x.claimOf(ctx, &x.claims[i], false); err != nil {
 			return err
 		}
 	}
 	return nil
 }
 
-func (x *Stmt) claimOf(ctx context.Context, c *claims) error {
+// claimOf writes the unique-key entries of one table. It skips deferrable keys unless deferrable is set.
+func (x *Stmt) claimOf(ctx context.Context, c *claims, deferrable bool) error {
 	x.mu.Lock()
+	if deferrable {
+		c.later = c.swept
+	}
 	t := x.s.Snapshot.Collection(c.table.ID)
 	var now plan.OwnedKeys
 	later := slices.DeleteFunc(c.keys[c.later:], func(k plan.OwnedKey) bool {
 		ix := t.Index(k.Index)
-		if ix == nil || ix.Deferrable {
+		if ix == nil || ix.Deferrable && !deferrable {
 			return false
 		}
 		now = append(now, k)
@@ -109,7 +114,17 @@ func (x *Stmt) claimOf(ctx context.Context, c *claims) error {
 	})
 	c.later += len(later)
 	c.keys = c.keys[:c.later]
+	if deferrable {
+		c.swept = c.later
+	}
 	x.mu.Unlock()
+	if len(now) == 0 {
+		return nil
+	}
+	now, err := x.t.deferClaims(t, now)
+	if err != nil {
+		return err
+	}
 	return x.writeUniqueKeys(ctx, c.table, now)
 }
 

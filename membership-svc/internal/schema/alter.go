@@ -106,6 +106,9 @@ func (b *changeBuilder) prepareAction(n *catalog.Collection, a *catalog.Action) 
 	if err := b.preparePolicies(n, a); err != nil {
 		return err
 	}
+	if err := b.prepareTriggers(n, a); err != nil {
+		return err
+	}
 	switch {
 	case a.AddColumn != nil:
 		if err := b.prepareAddColumn(n, a); err != nil {
@@ -363,6 +366,12 @@ func applyAction(n *catalog.Collection, a *catalog.Action) {
 		putPolicy(n, a.PutPolicy)
 	case a.DropPolicy != 0:
 		dropPolicy(n, a.DropPolicy)
+	case a.PutTrigger != nil:
+		putTrigger(n, a.PutTrigger)
+	case a.AlterTrigger != nil:
+		alterTrigger(n, a.AlterTrigger)
+	case a.DropTrigger != 0:
+		dropTrigger(n, a.DropTrigger)
 	case a.SetRowSecurity != nil:
 		n.RowSecurity = *a.SetRowSecurity
 	case a.ForceRowSecurity != nil:

@@ -53,6 +53,9 @@ func (b *changeBuilder) createCollection(x *catalog.CreateCollection) error {
 	if len(c.Policies) > 0 {
 		return dberr.New(dberr.InvalidObjectDefinition, "a table cannot be created with policies")
 	}
+	if len(c.Triggers) > 0 {
+		return dberr.New(dberr.InvalidObjectDefinition, "a table cannot be created with triggers")
+	}
 	if err := b.checkView(c); err != nil {
 		return err
 	}

@@ -91,6 +91,9 @@ func (b *changeBuilder) emptyCollections(x *catalog.EmptyCollections) error {
 		}
 	}
 	return b.forEachCollection(x.IDs, func(c *catalog.Collection, id []catalog.ID) error {
+		if c.TriggerEvents()&catalog.TruncateEvent != 0 && slices.Contains(x.Untriggered, c.ID) {
+			return errSchemaChanged("table %q has a new TRUNCATE trigger", c.Name)
+		}
 		target := b.newReplacement(c)
 		b.putRecord(catalog.Collections.Put(target))
 		return b.startJob(&metagroup.Job{

@@ -20,7 +20,7 @@ func Narrows(before, after *catalog.Snapshot) bool {
 			return old != nil
 		case catalog.Collections.Name():
 			return partDiffers(old, r.Value, func(c *catalog.Collection) any {
-				return []any{c.Owner, c.Schema, c.View, c.Audit, c.RowSecurity, c.ForceRowSecurity, c.Policies}
+				return []any{c.Owner, c.Schema, c.View, c.Audit, c.RowSecurity, c.ForceRowSecurity, c.Policies, c.Triggers}
 			})
 		case catalog.Schemas.Name():
 			return partDiffers(old, r.Value, func(s *catalog.Schema) any { return s.Owner })

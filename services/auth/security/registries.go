@@ -20,6 +20,7 @@ type Snapshot struct {
 	denied      map[catalog.Denied]*catalog.Denial
 	credentials map[string]*Credential
 	retention   map[catalog.ID]catalog.RetentionPolicy
+	triggers    map[catalog.ID]Triggers
 }
 
 // Registries holds the access registries of one process. Their addresses never change, and they are
@@ -32,6 +33,7 @@ type Registries struct {
 	Denied      *Registry[catalog.Denied, *catalog.Denial]
 	Credentials *Registry[string, *Credential]
 	Retention   *Registry[catalog.ID, catalog.RetentionPolicy]
+	Triggers    *Registry[catalog.ID, Triggers]
 
 	all     []registry
 	mu      sync.Mutex // serializes updates of now
@@ -57,6 +59,8 @@ func NewRegistries() *Registries {
 		builtFrom(catalog.Users, catalog.LoginRules)
 	rs.Retention = addRegistry(rs, "retention policies", loadRetention, func(r *Snapshot) *map[catalog.ID]catalog.RetentionPolicy { return &r.retention }).
 		builtFrom(catalog.Collections)
+	rs.Triggers = addRegistry(rs, "triggers", loadTriggers, func(r *Snapshot) *map[catalog.ID]Triggers { return &r.triggers }).
+		builtFrom(catalog.Collections, catalog.Types)
 	rs.now.Store(rs.buildSnapshot(new(Snapshot), new(catalog.Snapshot)))
 	return rs
 }

@@ -18,6 +18,7 @@ func withAll(n int) *catalog.Snapshot {
 	for i := range catalog.ID(n) {
 		id, name := catalog.FirstID+10*i, fmt.Sprint("r", i)
 		table := &catalog.Collection{ID: id + 1, Version: 1, Name: name, Owner: name, RowSecurity: true, Retention: &catalog.RetentionPolicy{DropAfter: 60}}
+		table.Triggers = []catalog.Trigger{{Events: catalog.InsertEvent, Mode: catalog.FiresOnOrigin}}
 		b.PutUser(&catalog.User{ID: id, Name: name, SCRAM: "verifier"}).PutCollection(table)
 		b.Put(catalog.ACLs.Put(&catalog.ACL{Object: table.Object(), Grants: []catalog.Grant{{Grantee: id, Privileges: catalog.SelectPrivilege}}}))
 		b.Put(catalog.APIKeys.Put(&catalog.APIKey{Name: name, Role: id}))
@@ -123,18 +124,19 @@ func TestWhatNarrows(t *testing.T) {
 		catalog.Record
 		want bool
 	}{
-		"a new role":       {catalog.Users.Put(&catalog.User{Name: "x"}), false},
-		"a comment":        {table(func(c *catalog.Collection) { c.Comment = "x" }), false},
-		"a node":           {catalog.Nodes.Put(&catalog.Node{Name: "x"}), false},
-		"a dropped role":   {catalog.Users.Drop("r0"), true},
-		"an altered role":  {catalog.Users.Put(&catalog.User{Name: "r0", NoLogin: true}), true},
-		"a first ACL":      {catalog.ACLs.Put(&catalog.ACL{Object: catalog.Database}), true},
-		"another owner":    {table(func(c *catalog.Collection) { c.Owner = "x" }), true},
-		"a policy":         {table(func(c *catalog.Collection) { c.Policies = []catalog.Policy{{Restrictive: true}} }), true},
-		"a membership":     {catalog.Memberships.Put(&catalog.Membership{Member: catalog.FirstID, Role: catalog.Checkpoint}), true},
-		"another schema":   {table(func(c *catalog.Collection) { c.Schema = "x" }), true},
-		"another view":     {table(func(c *catalog.Collection) { c.View = &catalog.View{} }), true},
-		"some other thing": {catalog.Record{Kind: "unheard of", Key: "x", Value: new(int)}, true},
+		"a new role":        {catalog.Users.Put(&catalog.User{Name: "x"}), false},
+		"a comment":         {table(func(c *catalog.Collection) { c.Comment = "x" }), false},
+		"a node":            {catalog.Nodes.Put(&catalog.Node{Name: "x"}), false},
+		"a dropped role":    {catalog.Users.Drop("r0"), true},
+		"an altered role":   {catalog.Users.Put(&catalog.User{Name: "r0", NoLogin: true}), true},
+		"a first ACL":       {catalog.ACLs.Put(&catalog.ACL{Object: catalog.Database}), true},
+		"another owner":     {table(func(c *catalog.Collection) { c.Owner = "x" }), true},
+		"a policy":          {table(func(c *catalog.Collection) { c.Policies = []catalog.Policy{{Restrictive: true}} }), true},
+		"a dropped trigger": {table(func(c *catalog.Collection) { c.Triggers = nil }), true},
+		"a membership":      {catalog.Memberships.Put(&catalog.Membership{Member: catalog.FirstID, Role: catalog.Checkpoint}), true},
+		"another schema":    {table(func(c *catalog.Collection) { c.Schema = "x" }), true},
+		"another view":      {table(func(c *catalog.Collection) { c.View = &catalog.View{} }), true},
+		"some other thing":  {catalog.Record{Kind: "unheard of", Key: "x", Value: new(int)}, true},
 	} {
 		if got := Narrows(store, catalog.Edit(store).Put(x.Record).Snapshot(2)); got != x.want {
 			t.Errorf("%s: got %v", name, got)

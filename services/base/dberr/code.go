@@ -194,6 +194,7 @@ const (
 	NoReturnStatement
 	TriggeredDataChangeViolation
 	TriggerProtocolViolated
+	TriggeredActionException
 
 	// These codes are used between the gateway and storage.
 	NotLeader
@@ -372,6 +373,7 @@ var infos = [codeCount]Info{
 	NoReturnStatement:             {"function_executed_no_return_statement", "2F005", 400, "ERR", Final, ""},
 	TriggeredDataChangeViolation:  {"triggered_data_change_violation", "27000", 409, "ERR", Final, ""},
 	TriggerProtocolViolated:       {"trigger_protocol_violated", "39P01", 400, "ERR", Final, ""},
+	TriggeredActionException:      {"triggered_action_exception", "09000", 400, "ERR", Final, ""},
 
 	NotLeader:      {"not_leader", "40001", 503, "MOVED", Safe, ""},
 	NoLeader:       {"no_leader", "57P03", 503, "CLUSTERDOWN", Safe, "The shard is electing a leader; send the request again."},

@@ -52,6 +52,9 @@ type EmptyCollections struct {
 	// Gateway names a gateway that will not use its cached values of these sequences in the
 	// meantime.
 	Gateway string `json:"gateway,omitempty"`
+	// Untriggered lists the collections that had no TRUNCATE trigger when the change was planned. The
+	// change fails with SchemaChanged if one of them has one now.
+	Untriggered []ID `json:"untriggered,omitempty"`
 }
 
 // AlterCollection applies Actions, in order, to descriptor Version of a collection. It fails with
@@ -102,6 +105,10 @@ type Action struct {
 	DropPolicy       ID      `json:"drop_policy,omitempty"` // must be the only action
 	SetRowSecurity   *bool   `json:"set_row_security,omitempty"`
 	ForceRowSecurity *bool   `json:"force_row_security,omitempty"`
+
+	PutTrigger   *Trigger      `json:"put_trigger,omitempty"` // ID 0 creates a trigger
+	AlterTrigger *AlterTrigger `json:"alter_trigger,omitempty"`
+	DropTrigger  ID            `json:"drop_trigger,omitempty"`
 
 	// The following action is for keyspaces.
 	SetEvents *string `json:"set_events,omitempty"`

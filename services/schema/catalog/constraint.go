@@ -43,5 +43,5 @@ func (c *Collection) ForeignKeyNamed(name string) *ForeignKey {
 func (c *Collection) HasConstraint(name string) bool {
 	ix := c.IndexNamed(name)
 	return c.CheckNamed(name) != nil || c.ForeignKeyNamed(name) != nil || ix != nil && ix.Constraint ||
-		!c.HiddenKey && c.PrimaryKeyName == name
+		!c.HiddenKey && c.PrimaryKeyName == name || c.ConstraintTriggerNamed(name) != nil
 }

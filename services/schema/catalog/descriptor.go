@@ -99,6 +99,8 @@ type Collection struct {
 	RowSecurity      bool     `json:"row_security,omitempty"`
 	ForceRowSecurity bool     `json:"force_row_security,omitempty"`
 	Policies         []Policy `json:"policies,omitempty"` // sorted by name
+	// Triggers is sorted by name, which is the order in which they fire.
+	Triggers []Trigger `json:"triggers,omitempty"`
 
 	Life Life `json:"life,omitempty"`
 	// Since is the timestamp at which this collection replaced an earlier one with the same name, or

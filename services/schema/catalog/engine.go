@@ -44,6 +44,8 @@ const (
 	Statistics
 	// Widens means that a column can be added without rewriting the existing rows.
 	Widens
+	// Triggers means that every write passes through a plan that can fire triggers.
+	Triggers
 )
 
 type engineRow struct {
@@ -57,7 +59,7 @@ type engineRow struct {
 
 // engines lists the engines that store rows. Sequences and views are other kinds of relations.
 var engines = [...]engineRow{
-	{engine: Document, traits: Versions | Scans | Updates | Indexes | Constraints | Reshapes | RowLocks | KeyOrder | Lookups | Statistics | Widens, noun: "document"},
+	{engine: Document, traits: Versions | Scans | Updates | Indexes | Constraints | Reshapes | RowLocks | KeyOrder | Lookups | Statistics | Widens | Triggers, noun: "document"},
 	{engine: KeyValue, traits: KeyOrder | Statistics, word: "key_value", noun: "key-value", mark: "nodedb_key_value", rules: keyValueRules},
 	{engine: Keyspace, traits: RowLocks | Lookups, word: "keyspace", noun: "keyspace", mark: "nodedb_keyspace", rules: keyspaceRules},
 	{engine: TimeSeries, traits: Scans | Statistics | Widens, word: "timeseries", noun: "time-series", mark: "nodedb_timeseries", rules: seriesRules},

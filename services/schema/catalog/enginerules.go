@@ -50,6 +50,9 @@ func (c *Collection) CheckDefinition() error {
 
 // CheckAction returns an error if an action of ALTER breaks the rules of an engine.
 func (c *Collection) CheckAction(a *Action) error {
+	if a.PutTrigger != nil {
+		return c.CheckTriggerSupport()
+	}
 	for i := range engines {
 		if check := engines[i].rules.checkAction; check != nil {
 			if err := check(c, a); err != nil {

@@ -38,6 +38,14 @@ func (c *Collection) walkReferences(w walker) {
 			policy.reportRole(&p.Roles[j], PartDependency)
 		}
 	}
+	for i := range c.Triggers {
+		t := &c.Triggers[i]
+		trigger := w.forPart("trigger", t.Name)
+		if IsRoutineID(t.Function) {
+			trigger.reportEntity(&t.Function, PartDependency, "function")
+		}
+		trigger.reportExpr(t.When)
+	}
 }
 
 // reportQuery reports the relations that a stored query reads. v may be nil.

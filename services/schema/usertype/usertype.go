@@ -12,7 +12,7 @@ import (
 )
 
 // Use is a part of a collection or of a type that depends on a user-defined type. A Use without a
-// Column, Check, Index or Policy stands for the query of a view.
+// Column, Check, Index, Policy or Trigger stands for the query of a view.
 type Use struct {
 	Of    catalog.ID // the type that is used
 	Array bool       // the use is of the type's array type
@@ -24,6 +24,7 @@ type Use struct {
 	Check   *catalog.Check
 	Index   *catalog.Index
 	Policy  *catalog.Policy
+	Trigger *catalog.Trigger
 }
 
 // All returns every use of a type by another type or by a collection that is not being dropped.
@@ -127,6 +128,9 @@ func By(c *catalog.Collection) (all []Use) {
 			within(Use{Index: x}, x.Parts[k].Expr)
 		}
 	}
+	for i := range c.Triggers {
+		within(Use{Trigger: &c.Triggers[i]}, c.Triggers[i].When)
+	}
 	query := func(u Use, v *catalog.View) {
 		for _, oid := range slices.Sorted(maps.Values(v.Types)) {
 			add(u, oid)
@@ -146,7 +150,7 @@ func By(c *catalog.Collection) (all []Use) {
 // Whole reports whether the dependent object cannot exist without the type. That is true of a view,
 // and of a domain over the type.
 func (u *Use) Whole() bool {
-	return u.Table.View != nil && u.Index == nil || u.Type != nil && u.Type.Form == catalog.Domain && u.Column != nil
+	return u.Table.View != nil && u.Index == nil && u.Trigger == nil || u.Type != nil && u.Type.Form == catalog.Domain && u.Column != nil
 }
 
 // String names the object that uses the type, as PostgreSQL's messages do.
@@ -159,6 +163,8 @@ func (u *Use) String() string {
 		return u.Table.Kind() + " " + name
 	case u.Policy != nil:
 		return "policy " + u.Policy.Name + " on table " + name
+	case u.Trigger != nil:
+		return "trigger " + u.Trigger.Name + " on " + u.Table.Kind() + " " + name
 	case u.Index != nil:
 		return "index " + expr.QuoteIdent(u.Index.Name)
 	case u.Check != nil && u.Type != nil:
