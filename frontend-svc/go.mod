@@ -3,7 +3,9 @@ module nodedb.internal/frontend-svc
 go 1.26.0
 
 require (
+	github.com/blevesearch/snowballstem v0.9.0 // indirect
 	github.com/philhofer/fwd v1.2.0 // indirect
+	github.com/rivo/uniseg v0.4.7 // indirect
 	github.com/yuin/gopher-lua v1.1.2 // indirect
 	nodedb.internal/proto v0.0.0 // indirect
 )

@@ -26,7 +26,7 @@ func TextParam(t value.Type, text string, env *value.Env) (value.Value, error) {
 	switch t.Kind {
 	case value.Text, value.Unknown, value.Null:
 		return value.NewText(text), nil
-	case value.Regclass, value.Regtype, value.Regproc, value.Regnamespace, value.Regrole, value.Regprocedure, value.Regoper:
+	case value.Regclass, value.Regtype, value.Regproc, value.Regnamespace, value.Regrole, value.Regprocedure, value.Regoper, value.Regconfig, value.Regdictionary:
 		if !allDigits(text) {
 			// Only the gateway can resolve object names.
 			return value.NewText(text), nil

@@ -6,6 +6,7 @@ import (
 
 	"nodedb.internal/services/schema/catalog"
 	"nodedb.internal/services/sql/expr"
+	"nodedb.internal/services/sql/expr/textsearch"
 	"nodedb.internal/services/sql/value"
 )
 
@@ -196,7 +197,7 @@ func (d *deparser) writeOperand(e, parent expr.Expr, right bool) {
 	if d.writeCollated(e, parent) || d.writeCollated(stripHiddenCasts(e), parent) {
 		return
 	}
-	e = stripHiddenCasts(e)
+	e = expr.HideSetting(stripHiddenCasts(e))
 	g := groupOf(e)
 	parens := g != atom && g != castOf
 	if d.pretty {
@@ -378,6 +379,8 @@ func (d *deparser) writeConstant(e *expr.Const) {
 	}
 	s := value.TextOf(e.Value, d.env())
 	switch e.Typ.Kind {
+	case value.Regconfig, value.Regdictionary:
+		s = value.TextOf(e.Value, &value.Env{RegName: textsearch.ObjectName})
 	case value.Regclass:
 		if d.names != nil {
 			if n := d.names.RegName(value.Regclass, uint32(e.Value.Int())); n != "" {

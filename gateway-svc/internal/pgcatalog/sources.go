@@ -12,6 +12,11 @@ func fixedSources() map[string]source {
 		"pg_tables":                     systemTables,
 		"pg_type":                       vectorTypes,
 		"pg_views":                      systemViews,
+		"pg_ts_config":                  textSearchConfigs,
+		"pg_ts_config_map":              textSearchMappings,
+		"pg_ts_dict":                    textSearchDictionaries,
+		"pg_ts_parser":                  textSearchParsers,
+		"pg_ts_template":                textSearchTemplates,
 		"information_schema.sql_sizing": generateSizing,
 	}
 }

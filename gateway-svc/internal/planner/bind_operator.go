@@ -7,7 +7,9 @@ import (
 
 	"nodedb.internal/gateway-svc/internal/sql/ast"
 	"nodedb.internal/services/base/dberr"
+	"nodedb.internal/services/schema/catalog"
 	"nodedb.internal/services/sql/expr"
+	"nodedb.internal/services/sql/expr/extension"
 	"nodedb.internal/services/sql/value"
 )
 
@@ -74,6 +76,10 @@ func (b *binder) resolveOperator(op string, l, r expr.Expr, offset int) (expr.Ex
 	if err != nil {
 		return nil, b.withPosition(err, offset)
 	}
+	if of := extension.Of(res.Func.Name); of != nil && catalog.Extensions.Get(b.Snapshot, of.Name) == nil {
+		return nil, b.errorf(offset, dberr.UndefinedFunction, "operator does not exist: %s %s %s", value.FormatType(lt.Bare()), op, value.FormatType(r.Type().Bare())).
+			WithHint("It is provided by an extension. Run CREATE EXTENSION %s.", expr.QuoteIdent(of.Name))
+	}
 	return b.buildCall(&res, args, offset)
 }
 
@@ -100,7 +106,7 @@ func (b *binder) buildCall(res *expr.Resolution, args []expr.Expr, offset int) (
 	if err != nil {
 		return nil, b.withPosition(err, offset)
 	}
-	return x, nil
+	return expr.PassSetting(x), nil
 }
 
 // resolveComparison resolves l op r. It returns the comparison function and the operands, converted

@@ -11,6 +11,7 @@ import (
 	"nodedb.internal/services/schema/catalog"
 	"nodedb.internal/services/schema/index"
 	"nodedb.internal/services/sql/expr"
+	"nodedb.internal/services/sql/expr/textsearch"
 	"nodedb.internal/services/sql/value"
 )
 
@@ -140,7 +141,7 @@ func needsSessionState(e expr.Expr) (found bool) {
 			f := expr.Lookup(x.Func)
 			found = found || f != nil && f.Volatility != expr.Immutable && lookups.MatchString(f.Name)
 		}
-		found = found || x.Type().Kind.IsReg() || x.Type().Elem.IsReg()
+		found = found || x.Type().Kind.IsReg() && !textsearch.IsObjectKind(x.Type().Kind) || x.Type().Elem.IsReg()
 		return !found
 	})
 	return found

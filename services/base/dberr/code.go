@@ -69,6 +69,7 @@ const (
 	CharacterNotInRepertoire
 	InvalidParameterValue
 	SubstringError
+	ZeroLengthCharacterString
 	ArraySubscriptError
 	InvalidTextRepresentation
 	InvalidBinaryRepresentation
@@ -248,6 +249,7 @@ var infos = [codeCount]Info{
 	InvalidRegularExpression:      {"invalid_regular_expression", "2201B", 400, "ERR", Final, ""},
 	CharacterNotInRepertoire:      {"character_not_in_repertoire", "22021", 400, "ERR", Final, ""},
 	InvalidParameterValue:         {"invalid_parameter_value", "22023", 400, "ERR", Final, ""},
+	ZeroLengthCharacterString:     {"zero_length_character_string", "2200F", 400, "ERR", Final, ""},
 	SubstringError:                {"substring_error", "22011", 400, "ERR", Final, ""},
 	ArraySubscriptError:           {"array_subscript_error", "2202E", 400, "ERR", Final, ""},
 	InvalidTextRepresentation:     {"invalid_text_representation", "22P02", 400, "ERR", Final, ""},

@@ -4,6 +4,7 @@ import (
 	"strings"
 
 	"nodedb.internal/services/base/dberr"
+	"nodedb.internal/services/sql/expr/textsearch"
 	"nodedb.internal/services/sql/value"
 )
 
@@ -27,11 +28,13 @@ func builtinName(k value.Kind, oid uint32) string {
 		if op := catalogue().opByID[oid]; op != nil {
 			return op.Name
 		}
+	case value.Regconfig, value.Regdictionary:
+		return textsearch.ObjectName(k, oid)
 	}
 	return ""
 }
 
-// builtinOID is the inverse of builtinName for regtype and regproc.
+// builtinOID is the inverse of builtinName for regtype, regproc, regconfig and regdictionary.
 func builtinOID(k value.Kind, name string) (uint32, error) {
 	switch k {
 	case value.Regtype:
@@ -39,6 +42,8 @@ func builtinOID(k value.Kind, name string) (uint32, error) {
 			return t.OID(), nil
 		}
 		return 0, value.NoType(name)
+	case value.Regconfig, value.Regdictionary:
+		return textsearch.ObjectOID(k, name)
 	case value.Regproc:
 		switch fs := catalogue().byName[strings.TrimPrefix(name, "pg_catalog.")]; len(fs) {
 		case 0:

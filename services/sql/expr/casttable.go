@@ -69,7 +69,7 @@ func buildCasts() map[castKey]path {
 	})
 
 	// Object identifiers.
-	regs := []value.Kind{value.Regclass, value.Regtype, value.Regproc, value.Regnamespace, value.Regrole, value.Regprocedure, value.Regoper}
+	regs := []value.Kind{value.Regclass, value.Regtype, value.Regproc, value.Regnamespace, value.Regrole, value.Regprocedure, value.Regoper, value.Regconfig, value.Regdictionary}
 	for _, k := range append([]value.Kind{value.OID}, regs...) {
 		for _, from := range ints {
 			add(from, k, Implicit, intToOID(k))

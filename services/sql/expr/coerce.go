@@ -5,6 +5,7 @@ import (
 
 	"nodedb.internal/services/base/dberr"
 	"nodedb.internal/services/sql/expr/jsonpath"
+	"nodedb.internal/services/sql/expr/textsearch"
 	"nodedb.internal/services/sql/value"
 	"nodedb.internal/services/sql/value/timetext"
 )
@@ -99,7 +100,7 @@ func Coerce(e Expr, to value.Type, ctx CastContext, pos int) (Expr, error) {
 			if isUnknown(to) {
 				return e, nil
 			}
-			if !readsEnv(to) {
+			if !readsEnv(to) || textsearch.IsObjectKind(to.Kind) {
 				v, err := readLiteral(x.Value.Str(), to, explicit)
 				if err != nil {
 					return nil, withPosition(err, pos)
@@ -191,6 +192,9 @@ func withPosition(err error, pos int) error {
 }
 
 func readLiteral(s string, to value.Type, explicit bool) (value.Value, error) {
+	if textsearch.IsObjectKind(to.Kind) {
+		return value.Parse(to, s, &value.Env{RegOID: textsearch.ObjectOID})
+	}
 	v, err := jsonpath.ParseText(to.Bare(), s, nil)
 	if err != nil || to.Mod == 0 {
 		return v, err

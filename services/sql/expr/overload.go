@@ -7,6 +7,7 @@ import (
 
 	"nodedb.internal/services/sql/expr/bits"
 	"nodedb.internal/services/sql/expr/enum"
+	"nodedb.internal/services/sql/expr/textsearch"
 	"nodedb.internal/services/sql/expr/vector"
 	"nodedb.internal/services/sql/value"
 )
@@ -159,7 +160,7 @@ func buildRegistry() *registry {
 		r.byID[f.ID] = f
 	}
 	slices.SortFunc(r.funcs, func(a, b *Overload) int { return cmp.Compare(a.ID, b.ID) })
-	for _, d := range slices.Concat(operatorDefs, bits.Operators, vector.Operators, enum.Operators) {
+	for _, d := range slices.Concat(operatorDefs, bits.Operators, vector.Operators, enum.Operators, textsearch.Operators) {
 		f := r.byID[d.Func]
 		if f == nil {
 			continue

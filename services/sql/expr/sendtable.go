@@ -37,5 +37,7 @@ var sendTable = []fn.Def{
 	{2477, "timestamptz_send(timestamptz) bytea", "", sendBinary},
 	{2479, "interval_send(interval) bytea", "", sendBinary},
 	{2962, "uuid_send(uuid) bytea", "", sendBinary},
+	{3638, "tsvectorsend(tsvector) bytea", "", sendBinary},
+	{3640, "tsquerysend(tsquery) bytea", "", sendBinary},
 	{3803, "jsonb_send(jsonb) bytea", "", sendBinary},
 }

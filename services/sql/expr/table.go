@@ -15,6 +15,7 @@ import (
 	"nodedb.internal/services/sql/expr/regexp"
 	"nodedb.internal/services/sql/expr/session"
 	"nodedb.internal/services/sql/expr/text"
+	"nodedb.internal/services/sql/expr/textsearch"
 	"nodedb.internal/services/sql/expr/tochar"
 	"nodedb.internal/services/sql/expr/uuid"
 	"nodedb.internal/services/sql/expr/vector"
@@ -39,6 +40,7 @@ func allTables() [][]fn.Def {
 	return [][]fn.Def{
 		compare.Functions, bits.Functions, sendTable, text.Functions, aggregate.Functions, vector.Functions, uuid.Functions, extension.Functions, enum.Functions, windowTable, datetime.Functions, tochar.Functions, castFuncTable,
 		number.Functions, array.Functions, regexp.Functions, json.Functions, jsonpath.Functions, session.Functions, objectTable,
+		textsearch.Functions,
 	}
 }
 

@@ -1,6 +1,8 @@
 package fulltext
 
 import (
+	"cmp"
+
 	"nodedb.internal/services/sql/fulltext/token"
 	"nodedb.internal/services/sql/value/tsearch"
 )
@@ -77,9 +79,11 @@ func (a *Analyzer) nextToken() bool {
 	return true
 }
 
-// Interrupt is called now and then during long work, which stops if it returns an error. bytes is
-// the memory that the work holds. An Interrupt may be nil.
-type Interrupt func(bytes int) error
+// Interrupt can stop long work. It may be nil.
+type Interrupt interface {
+	// Check is called now and then with the memory that the work holds. An error ends the work.
+	Check(bytes int) error
+}
 
 // pacer calls an Interrupt once per workPerCheck units of work, and keeps its error.
 type pacer struct {
@@ -94,7 +98,7 @@ const workPerCheck = 1 << 14
 // spend records work and reports whether to continue.
 func (p *pacer) spend(work int) bool {
 	if p.work += work; p.work >= workPerCheck && p.interrupt != nil && p.err == nil {
-		p.work, p.err = 0, p.interrupt(p.bytes)
+		p.work, p.err = 0, p.interrupt.Check(p.bytes)
 	}
 	return p.err == nil
 }
@@ -128,6 +132,9 @@ func (d *Document) Add(text string) {
 		d.offset++
 	}
 }
+
+// Err returns the error that Vector will return, so that a caller can stop early.
+func (d *Document) Err() error { return cmp.Or(d.pacer.err, d.builder.Err()) }
 
 // Vector returns the document's vector.
 func (d *Document) Vector() (tsearch.Vector, error) {

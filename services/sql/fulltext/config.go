@@ -50,6 +50,12 @@ const (
 	UnicodeParserOID = 14102
 )
 
+// Parsers lists the parsers.
+var Parsers = []struct {
+	OID  uint32
+	Name string
+}{{DefaultParserOID, "default"}, {UnicodeParserOID, "unicode"}}
+
 // Config is a text search configuration.
 type Config struct {
 	OID       uint32

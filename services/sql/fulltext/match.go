@@ -138,7 +138,7 @@ func (m *matcher) locate(i int, stack []int32) (positionSet, []int32) {
 	top := len(stack)
 	set, stack := combine(item, left, right, stack)
 	stack = append(stack[:base], stack[top:]...)
-	set.ends, m.bytes = stack[base:], 4*cap(stack)
+	set.ends, m.bytes = stack[base:], max(m.bytes, 4*cap(stack))
 	return set, stack
 }
 

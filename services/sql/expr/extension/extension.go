@@ -7,6 +7,7 @@ import (
 	"strings"
 
 	"nodedb.internal/services/sql/expr/fn"
+	"nodedb.internal/services/sql/expr/textsearch"
 )
 
 // Extension is an extension that CREATE EXTENSION accepts. Version and Comment match its PostgreSQL
@@ -23,12 +24,14 @@ type Extension struct {
 // All lists the extensions, sorted by name.
 var All = []*Extension{
 	{Name: "pg_stat_statements", Version: "1.10", Comment: "track planning and execution statistics of all SQL statements executed"},
+	{Name: "pg_trgm", Version: "1.6", Comment: "text similarity measurement and index searching based on trigrams", Trusted: true, functions: textsearch.TrigramFunctions},
 	{Name: "pgcrypto", Version: "1.3", Comment: "cryptographic functions", Trusted: true, functions: cryptoFunctions, unimplemented: cryptoUnimplemented},
+	{Name: "unaccent", Version: "1.1", Comment: "text search dictionary that removes accents", Trusted: true, functions: textsearch.UnaccentFunctions},
 	{Name: "uuid-ossp", Version: "1.1", Comment: "generate universally unique identifiers (UUIDs)", Trusted: true, functions: uuidFunctions},
 }
 
 // Functions lists the functions of all extensions.
-var Functions = slices.Concat(cryptoFunctions, uuidFunctions)
+var Functions = slices.Concat(cryptoFunctions, uuidFunctions, textsearch.TrigramFunctions, textsearch.UnaccentFunctions)
 
 // Named returns the extension with the given name, or nil if there is none.
 func Named(name string) *Extension {

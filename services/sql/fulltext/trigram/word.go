@@ -1,14 +1,17 @@
 package trigram
 
-import "slices"
+import (
+	"slices"
+
+	"nodedb.internal/services/sql/fulltext"
+)
 
 // WordSimilarity returns the highest similarity between pattern and a part of text. If wholeWords is
-// set, that part starts and ends at word boundaries. Long work calls interrupt now and then, and
-// stops if it returns an error.
+// set, that part starts and ends at word boundaries.
 //
 // Like pg_trgm, it does not try every part. It extends the part by one trigram at a time, and moves
 // its start forward whenever that improves the similarity.
-func WordSimilarity(pattern, text string, wholeWords bool, interrupt func(bytes int) error) (float32, error) {
+func WordSimilarity(pattern, text string, wholeWords bool, interrupt fulltext.Interrupt) (float32, error) {
 	var trigrams [512]Trigram
 	wanted := Append(trigrams[:0], pattern)
 	sequence := appendInOrder(wanted[len(wanted):], text)
@@ -37,7 +40,7 @@ func WordSimilarity(pattern, text string, wholeWords bool, interrupt func(bytes 
 			continue
 		}
 		if work += end - part.start; work > 1<<18 && interrupt != nil {
-			if err := interrupt(24 * len(sequence)); err != nil {
+			if err := interrupt.Check(24 * len(sequence)); err != nil {
 				return 0, err
 			}
 			work = 0
