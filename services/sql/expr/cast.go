@@ -35,14 +35,18 @@ func castPath(from, to value.Type) (path, bool) {
 	switch {
 	case from.Kind == value.Record && to.Kind == value.Record:
 		return recordPath(from, to)
-	case to.Kind == value.Vector && from.Kind == value.Array && isNumber(from.Elem):
+	case to.Kind.IsVector() && from.Kind == value.Array && isNumber(from.Elem):
 		toFloat4, err := castFn(from.ElemType(), value.Of(value.Float4), true)
-		p := path{ctx: Assignment, conv: vector.FromArray(toFloat4)}
-		if from.Elem == value.Float4 {
+		p := path{ctx: Assignment, conv: vector.FromArray(to.Kind, toFloat4)}
+		if from.Elem == value.Float4 && to.Kind == value.Vector {
 			p.ctx = Implicit
 		}
 		return p, err == nil
-	case from.Kind == value.Vector && to == value.ArrayOf(value.Float4):
+	case from.Kind == value.Vector && to.Kind == value.HalfVec:
+		return path{ctx: Implicit, conv: vector.ToKind(to.Kind)}, true
+	case from.Kind == value.HalfVec && to.Kind == value.Vector:
+		return path{ctx: Assignment, conv: vector.ToKind(to.Kind)}, true
+	case from.Kind.IsVector() && to == value.ArrayOf(value.Float4):
 		return path{ctx: Assignment, conv: vector.ToArray}, true
 	}
 	if e, ok := elementOf(from); ok && to.Kind == value.Array {

@@ -35,6 +35,11 @@ func formatType(c *Ctx, oid, mod value.Value) (value.Value, error) {
 	if !mod.IsNull() && mod.Int() >= 0 {
 		t = t.WithMod(int32(mod.Int()))
 	}
+	if (t.Kind.IsVector() || t.Elem.IsVector()) && c.Catalog != nil {
+		// The catalog knows whether the name needs the schema of its extension.
+		schema := strings.TrimSuffix(c.Catalog.RegName(value.Regtype, t.OID()), value.FormatType(t.Bare()))
+		return value.NewText(schema + value.FormatType(t)), nil
+	}
 	if !mod.IsNull() && mod.Int() < 0 {
 		// The SQL names "character" and "bit" would imply a length of 1.
 		switch t {

@@ -430,6 +430,8 @@ func isPreferred(t value.Type) bool {
 	switch t.Kind {
 	case value.Bool, value.Text, value.OID, value.Float8, value.Timestamptz, value.Interval, value.Varbit, value.Inet:
 		return true
+	case value.Vector: // A call with only untyped literals means vector, not halfvec.
+		return true
 	}
 	return false
 }

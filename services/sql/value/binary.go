@@ -40,7 +40,7 @@ func AppendBinary(dst []byte, v Value) ([]byte, error) {
 	case TID:
 		block, offset := tidParts(v.s)
 		return be.AppendUint16(be.AppendUint32(dst, block), offset), nil
-	case Vector:
+	case Vector, HalfVec:
 		dst = be.AppendUint16(dst, uint16(VectorLen(v)))
 		return append(append(dst, 0, 0), v.s...), nil
 	case TSVector:
@@ -166,14 +166,8 @@ func (r *binaryReader) readValue(t Type, depth int) (Value, error) {
 			return Value{}, errBinary("invalid length in external bit string")
 		}
 		return resizeBits(v, BitLen(v)), nil
-	case Vector:
-		n := int(r.Uint16())
-		r.Uint16()
-		v.s = string(r.Take(4 * n))
-		if r.isTruncated() {
-			return v, nil
-		}
-		return CheckVector(v)
+	case Vector, HalfVec:
+		return r.readVector(t.Kind)
 	case TSVector, TSQuery:
 		return r.readTextSearch(t.Kind)
 	case Inet:

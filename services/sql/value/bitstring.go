@@ -41,6 +41,21 @@ func parseBits(k Kind, s string) (Value, error) {
 // BitLen returns the number of bits of a Bit or Varbit.
 func BitLen(v Value) int { return int(beUint32(v.s)) }
 
+// BitBytes returns the bits of a Bit or Varbit, most significant first and padded with zeros.
+func BitBytes(v Value) string { return v.s[4:] }
+
+// NewBits returns a Bit with n bits. isSet supplies them, counted from 0 at the left.
+func NewBits(n int, isSet func(i int) bool) Value {
+	b := make([]byte, 4+(n+7)/8)
+	binary.BigEndian.PutUint32(b, uint32(n))
+	for i := range n {
+		if isSet(i) {
+			b[4+i/8] |= 0x80 >> (i % 8)
+		}
+	}
+	return Value{kind: Bit, s: aliasString(b)}
+}
+
 // BitAt returns bit i, counted from 0 at the left.
 func BitAt(v Value, i int) bool { return v.s[4+i/8]&(0x80>>(i%8)) != 0 }
 

@@ -102,8 +102,8 @@ func checkShallow(t Type, c string) bool {
 		return len(c) >= 3
 	case TSVector, TSQuery:
 		return len(c) >= 8
-	case Vector:
-		return len(c)%4 == 0 && len(c)/4 <= MaxVectorDims
+	case Vector, HalfVec:
+		return len(c)%vectorWidth(t.Kind) == 0 && len(c)/vectorWidth(t.Kind) <= MaxVectorDims
 	case Bit, Varbit:
 		return len(c) >= 4 && (uint64(beUint32(c))+7)/8 == uint64(len(c)-4)
 	}

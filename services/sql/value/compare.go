@@ -31,7 +31,7 @@ func Compare(a, b Value) int {
 		return compareArray(a, b)
 	case Record:
 		return compareRecord(a, b)
-	case Vector:
+	case Vector, HalfVec:
 		return compareVector(a, b)
 	case Bit, Varbit:
 		return compareBits(a, b)
@@ -75,7 +75,7 @@ func Hash(seed uint64, v Value) uint64 {
 		return mixHash(seed, 0x9e3779b97f4a7c15)
 	case Float4, Float8:
 		return mixHash(seed, orderedFloat(v.Float()))
-	case Numeric, TimeTZ, Interval, JSONB, Array, Record, Vector:
+	case Numeric, TimeTZ, Interval, JSONB, Array, Record, Vector, HalfVec:
 		// Equal values have equal keys.
 		var buf [128]byte
 		return mixHash(seed, xxhash.Sum64(appendKeyBody(buf[:0], v)))

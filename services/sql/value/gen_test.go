@@ -15,7 +15,7 @@ var keyTypes = []Type{
 	Of(Bool), Of(Int2), Of(Int4), Of(Int8), Of(Float4), Of(Float8), Of(Numeric), Of(Text),
 	Of(Varchar), Of(Bpchar), Of(Bytea), Of(Date), Of(Time), Of(Timestamp), Of(Timestamptz),
 	Of(Interval), Of(UUID), Of(JSONB), ArrayOf(Int4), ArrayOf(Text), ArrayOf(Numeric), ArrayOf(JSONB),
-	ArrayOf(Float4), ArrayOf(Bool), Of(Record), Of(OID), Of(Name), Of(Char), Of(TimeTZ), Of(Vector),
+	ArrayOf(Float4), ArrayOf(Bool), Of(Record), Of(OID), Of(Name), Of(Char), Of(TimeTZ), Of(Vector), Of(HalfVec),
 	Of(Regclass), Of(Varbit),
 }
 
@@ -56,8 +56,8 @@ func genValue(t *rapid.T, typ Type) Value {
 			rapid.SampledFrom([]int64{0, 1, -1, calendar.UsecPerDay, -calendar.UsecPerDay, 100 * calendar.UsecPerDay, math.MaxInt64, math.MinInt64}).Draw(t, "usec"))
 	case UUID:
 		return NewString(UUID, string(rapid.SliceOfN(rapid.Byte(), 16, 16).Draw(t, "uuid")))
-	case Vector:
-		return NewVector(rapid.SliceOfN(rapid.Float32Range(-2, 2), 0, 4).Draw(t, "vector"))
+	case Vector, HalfVec:
+		return NewVectorOf(typ.Kind, rapid.SliceOfN(rapid.Float32Range(-2, 2), 0, 4).Draw(t, "vector"))
 	case Varbit:
 		n := rapid.IntRange(0, 17).Draw(t, "bits")
 		b := rapid.SliceOfN(rapid.Byte(), (n+7)/8, (n+7)/8).Draw(t, "bytes")

@@ -82,7 +82,7 @@ func PrefixEnd(p []byte) []byte {
 // to days and microseconds.
 func KeyExact(t Type) bool {
 	switch t.Kind {
-	case Float4, Float8, Numeric, Interval, JSONB, Record, Vector:
+	case Float4, Float8, Numeric, Interval, JSONB, Record, Vector, HalfVec:
 		return false
 	case Bpchar:
 		return t.Mod > 0
@@ -116,7 +116,7 @@ func appendKeyBody(dst []byte, v Value) []byte {
 	case JSONB:
 		n := JSONRoot(v)
 		return appendNodeKey(append(dst, byte(rootRank(n))), n)
-	case Vector:
+	case Vector, HalfVec:
 		for i := range VectorLen(v) {
 			dst = binary.BigEndian.AppendUint64(append(dst, keyValue), orderedFloat(float64(VectorAt(v, i))))
 		}

@@ -138,8 +138,8 @@ func (d *keyDecoder) readValue(t Type, depth int) Value {
 		return d.readRecord(depth)
 	case JSONB:
 		return d.readJSON()
-	case Vector:
-		return d.readVector()
+	case Vector, HalfVec:
+		return d.readVector(t.Kind)
 	case TSVector, TSQuery:
 		if s := d.readString(); checkCell(t, s, 0) {
 			return Value{kind: t.Kind, s: s}
@@ -368,14 +368,14 @@ func (d *keyDecoder) readRecord(depth int) Value {
 	}
 }
 
-func (d *keyDecoder) readVector() Value {
+func (d *keyDecoder) readVector(k Kind) Value {
 	var xs []float32
 	for {
 		switch tag := d.readByte(); {
 		case d.bad || tag > keyValue || len(xs) > MaxVectorDims:
 			return d.fail()
 		case tag == 0:
-			return NewVector(xs)
+			return NewVectorOf(k, xs)
 		}
 		xs = append(xs, float32(d.readFloat()))
 	}

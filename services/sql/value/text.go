@@ -63,8 +63,8 @@ func Parse(t Type, s string, env *Env) (Value, error) {
 		return parseTID(s)
 	case Bit, Varbit:
 		return parseBits(t.Kind, s)
-	case Vector:
-		return parseVector(s)
+	case Vector, HalfVec:
+		return parseVector(t.Kind, s)
 	case TSVector, TSQuery:
 		return parseTextSearch(t.Kind, s)
 	case Inet:
@@ -111,7 +111,7 @@ func AppendText(dst []byte, v Value, env *Env) []byte {
 		return appendReg(dst, v, env.orDefault())
 	case Bit, Varbit:
 		return appendBits(dst, v.s)
-	case Vector:
+	case Vector, HalfVec:
 		return appendVector(dst, v)
 	case TSVector:
 		return tsearch.Vector(v.s).AppendText(dst)

@@ -67,6 +67,9 @@ var unsupportedTypes = strings.Fields(`aclitem box cidr circle datemultirange da
 // NoType is the error for a name that TypeByName does not find.
 func NoType(name string) error {
 	base := strings.TrimPrefix(strings.TrimPrefix(name, "pg_catalog."), "_")
+	if base[strings.LastIndexByte(base, '.')+1:] == "sparsevec" { // It is in the schema of its extension.
+		return dberr.New(dberr.FeatureNotSupported, "type %s is not supported", name).WithHint("Use vector or halfvec.")
+	}
 	if slices.Contains(unsupportedTypes, strings.TrimRight(base, "[]")) {
 		return dberr.New(dberr.FeatureNotSupported, "type %s is not supported", name)
 	}
@@ -101,7 +104,7 @@ func FormatType(t Type) string {
 		return word + "(" + strconv.Itoa(m) + ") " + rest
 	case Interval:
 		return name + intervalModifier(m)
-	case Bit, Varbit, Vector:
+	case Bit, Varbit, Vector, HalfVec:
 		return name + "(" + strconv.Itoa(m) + ")"
 	}
 	return name

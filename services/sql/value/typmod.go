@@ -66,7 +66,7 @@ func ApplyTypmod(v Value, t Type, explicit bool) (Value, error) {
 			return Value{}, dberr.New(dberr.StringDataRightTruncation, "bit string too long for type bit varying(%d)", m)
 		}
 		return resizeBits(v, m), nil
-	case Vector:
+	case Vector, HalfVec:
 		if n := VectorLen(v); n != m {
 			return Value{}, dberr.New(dberr.DataException, "expected %d dimensions, not %d", m, n)
 		}

@@ -8,6 +8,7 @@ import (
 
 	"nodedb.internal/services/sql/expr/fn"
 	"nodedb.internal/services/sql/expr/textsearch"
+	"nodedb.internal/services/sql/expr/vector"
 )
 
 // Extension is an extension that CREATE EXTENSION accepts. Version and Comment match its PostgreSQL
@@ -19,6 +20,9 @@ type Extension struct {
 
 	functions     []fn.Def
 	unimplemented string // names of the extension's unimplemented functions
+	// builtIn lists functions that can be called without the extension too. Creating the extension
+	// also makes them available in its schema.
+	builtIn []fn.Def
 }
 
 // All lists the extensions, sorted by name.
@@ -28,6 +32,7 @@ var All = []*Extension{
 	{Name: "pgcrypto", Version: "1.3", Comment: "cryptographic functions", Trusted: true, functions: cryptoFunctions, unimplemented: cryptoUnimplemented},
 	{Name: "unaccent", Version: "1.1", Comment: "text search dictionary that removes accents", Trusted: true, functions: textsearch.UnaccentFunctions},
 	{Name: "uuid-ossp", Version: "1.1", Comment: "generate universally unique identifiers (UUIDs)", Trusted: true, functions: uuidFunctions},
+	{Name: "vector", Version: "0.8.0", Comment: "vector data types and nearest-neighbor indexes", Trusted: true, builtIn: vector.Functions},
 }
 
 // Functions lists the functions of all extensions.
