@@ -13,6 +13,9 @@ type Goal struct {
 	Rows     float64     // approximate number of leading rows needed; 0 means all
 	Limit    *Limit      // the limit that gives the exact number, or nil
 	PerGroup []expr.Expr // if not nil, the goal applies to each group with equal values of these
+	// Streamed is set if an index may supply the order only approximately. The scan then returns all
+	// its rows in that order, and the consumer sorts the first of them.
+	Streamed bool
 }
 
 // Translate returns the goal with its expressions translated by below into the terms of an input. It

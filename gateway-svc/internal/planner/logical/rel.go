@@ -165,6 +165,7 @@ type (
 		Input         Rel
 		Count, Offset expr.Expr
 		KeepsOffset   bool // the rows before the offset are returned too, for a limit further up
+		Doubled       bool // with KeepsOffset, twice as many rows are returned, for a sort further up
 	}
 
 	// Distinct keeps the first row for each value of On. A nil On means all columns.

@@ -47,6 +47,9 @@ func (opt *Optimizer) memo() *memo {
 // pathCost estimates the cost of a scan that uses the access path p.
 func (lo *Lowerer) pathCost(r *logical.Scan, p *AccessPath) (e logical.Estimate) {
 	r = r.WithPolicy()
+	if p.rank != nil {
+		return lo.rankedCost(r, p)
+	}
 	for _, c := range r.Out {
 		lo.opt.memo().origins[c.ID] = origin{r.Collection, c.Attr}
 	}
@@ -198,6 +201,11 @@ func (lo *Lowerer) computeEstimate(r logical.Rel) (e logical.Estimate) {
 		return e
 	case *logical.Limit:
 		in, g := r.Input, lo.goalOf(r)
+		if r.Doubled {
+			e = lo.estimate(in)
+			e.Rows = min(e.Rows, overfetch*g.Rows)
+			return e
+		}
 		if s, ok := in.(*logical.Sort); ok {
 			in, g.Keys = s.Input, s.Keys
 		}

@@ -73,6 +73,8 @@ type search struct {
 	first *item
 	head  logical.Rel
 	est   logical.Estimate // the estimate for head
+	// streamed is set if head returns its rows only approximately in order.
+	streamed bool
 }
 
 // step describes how one item is joined to the preceding items.
@@ -234,6 +236,9 @@ func (k *joinBlock) planJoins(r logical.Rel, g *logical.Goal) (out logical.Rel, 
 	}
 	if early := k.fastStartSearch(*g, order[0], all.Rows); early != nil {
 		if o, some := early.bestOrder(); o != nil && some.Cost < all.Cost+all.Rows*keepCost {
+			if early.streamed {
+				return k.restoreProjection(r, firstCandidates(early.buildTree(o), g.Limit)), false
+			}
 			return k.restoreProjection(r, early.buildTree(o)), true
 		}
 	}
@@ -274,7 +279,12 @@ func (k *joinBlock) fastStartSearch(g logical.Goal, first int, rows float64) *se
 	wanted := scan.WithGoal(g)
 	p := k.lo.bestPath(wanted)
 	if !keeps && p.sorted < len(g.Keys) {
-		return nil
+		if wanted = k.lo.streamedScan(scan, g); wanted == nil {
+			return nil
+		}
+		s.head, s.est, s.streamed = wanted, k.lo.estimate(wanted), true
+		s.est.Rows = min(s.est.Rows, g.Rows)
+		return s
 	}
 	s.est = k.lo.pathCost(wanted, p)
 	s.est.Rows = min(s.est.Rows, g.Rows)

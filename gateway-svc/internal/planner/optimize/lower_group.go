@@ -198,6 +198,9 @@ func (lo *Lowerer) addSort(in Lowered, by []expr.SortKey, l *logical.Limit) (_ L
 
 func (lo *Lowerer) lowerLimit(r *logical.Limit, need logical.ColumnSet) (Lowered, error) {
 	lo.opt.lockOnDemand(r.Input)
+	if j := lo.hoistRankingOperand(r); j != nil {
+		return lo.lowerAndClose(j, need)
+	}
 	if p := lo.opt.projectAfterLimit(r); p != nil {
 		return lo.lowerAndClose(p, need)
 	}
@@ -205,7 +208,7 @@ func (lo *Lowerer) lowerLimit(r *logical.Limit, need logical.ColumnSet) (Lowered
 	if err != nil {
 		return Lowered{}, err
 	}
-	n := &physical.Limit{Input: in.Node, Head: r.KeepsOffset}
+	n := &physical.Limit{Input: in.Node, Head: r.KeepsOffset, Doubled: r.Doubled}
 	if n.Count, _, err = lo.Compile(r.Count, nil); err != nil {
 		return Lowered{}, err
 	}
@@ -219,6 +222,9 @@ func (lo *Lowerer) lowerLimit(r *logical.Limit, need logical.ColumnSet) (Lowered
 func (lo *Lowerer) lowerLimitInput(r *logical.Limit, need logical.ColumnSet) (Lowered, error) {
 	if s, ok := r.Input.(*logical.Sort); ok {
 		return lo.lowerSort(s, need, r)
+	}
+	if r.Doubled { // Its input has been planned, and must not stop early.
+		return lo.lowerAndClose(r.Input, need)
 	}
 	wanted, _ := lo.planForGoal(r.Input, lo.goalOf(r))
 	in, err := lo.lower(wanted, need)

@@ -28,7 +28,7 @@ func (lo *Lowerer) matchCall(e expr.Expr, cols []keyColumn, r *logical.Scan) (c 
 			continue
 		}
 		part := slices.IndexFunc(cols, func(k keyColumn) bool {
-			return k.of != nil && logical.SameExpr(StripRelabel(k.of), StripRelabel(arg))
+			return k.of != nil && logical.SameExpr(StripRelabel(stripTypmodCast(k.of)), StripRelabel(stripTypmodCast(arg)))
 		})
 		if part < 0 || found {
 			return c, false
@@ -36,4 +36,12 @@ func (lo *Lowerer) matchCall(e expr.Expr, cols []keyColumn, r *logical.Scan) (c 
 		c.op, found = kind.Operator{Part: part, Func: call.Func, Arg: i}, true
 	}
 	return c, found && !slices.ContainsFunc(c.operands, func(x expr.Expr) bool { return lo.opt.probeOf(x).Lookup != nil })
+}
+
+// stripTypmodCast removes a cast that only drops the type modifier, such as the dimensions of a vector.
+func stripTypmodCast(e expr.Expr) expr.Expr {
+	if c, ok := e.(*expr.Cast); ok && c.To == c.X.Type().Bare() {
+		return c.X
+	}
+	return e
 }

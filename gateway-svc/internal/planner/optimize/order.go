@@ -42,7 +42,7 @@ func (lo *Lowerer) planForGoal(r logical.Rel, g logical.Goal) (out logical.Rel, 
 	switch r := r.(type) {
 	case *logical.Scan:
 		if r.Lock == plan.NoLock {
-			return r.WithGoal(g), false
+			return lo.planScanForGoal(r, g), false
 		}
 	case *logical.CTERead:
 		if r.CTE.IsTransparent() {

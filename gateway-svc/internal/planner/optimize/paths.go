@@ -25,6 +25,9 @@ type AccessPath struct {
 	reverse bool
 	// guards are the conditions on parameters under which a partial index can be used.
 	guards []physical.Guard
+	// rank, if not nil, finds the first rows of the goal. The path itself is then only the alternative
+	// that shards fall back on.
+	rank *ranking
 }
 
 // keyColumn is a column of a key or an index.
@@ -54,7 +57,7 @@ func (r *keyRange) terms() []*term {
 // need no filter. A path with several spans guarantees none, because the whole index is read if
 // there turn out to be too many spans.
 func (p *AccessPath) ExactConds() map[int]bool {
-	if len(p.ranges) != 1 || p.kind != physical.ByKey && slices.ContainsFunc(p.ranges[0].parts, isMultiValue) {
+	if p.rank != nil || len(p.ranges) != 1 || p.kind != physical.ByKey && slices.ContainsFunc(p.ranges[0].parts, isMultiValue) {
 		return nil
 	}
 	done := map[int]bool{}
@@ -67,7 +70,7 @@ func (p *AccessPath) ExactConds() map[int]bool {
 // bestPath returns the cheapest access path for a scan.
 func (lo *Lowerer) bestPath(r *logical.Scan) *AccessPath {
 	r = r.WithPolicy()
-	all := lo.accessPaths(r)
+	all := lo.withRankedPaths(r, lo.accessPaths(r))
 	if len(all) == 1 {
 		return all[0] // there is no choice, so statistics are not needed
 	}

@@ -124,9 +124,17 @@ func (lo *Lowerer) LowerScan(r *logical.Scan, need logical.ColumnSet) (Lowered, 
 	if err != nil {
 		return Lowered{}, err
 	}
+	if r.Goal != nil && r.Goal.Streamed {
+		for _, k := range r.Goal.Keys {
+			need = lo.withUsedColumns(need, k.X)
+		}
+	}
 	l, err := lo.scanBy(r, need, a, p)
 	if err == nil && len(lo.outer) > 0 {
 		l.Open.Read.Gate, err = lo.compileGate(r)
+	}
+	if err == nil && r.Goal != nil && r.Goal.Streamed {
+		return lo.streamInOrder(l, need)
 	}
 	if err == nil && p.kind != physical.ByKey && p.ranges != nil && (r.Goal == nil || r.Goal.Limit == nil) {
 		t, _ := lo.tableStats(r.Collection)
@@ -318,6 +326,9 @@ func (lo *Lowerer) pushSort(o *OpenRead, keys []expr.SortKey, l *logical.Limit) 
 		o.Read.Source.OrderBy, o.Read.Source.Sorted = subst, o.path.sorted
 	}
 	o.merged = keys
+	if o.path.rank != nil && l != nil && l.Count != nil {
+		return true, lo.useRanking(o)
+	}
 	return true, nil
 }
 

@@ -46,3 +46,18 @@ type Setting struct {
 	Min, Max      float64
 	Integer       bool
 }
+
+// Tuned is a kind whose searches depend on session parameters.
+type Tuned interface {
+	Kind
+	// SearchSettings names the parameters. Their values follow the other arguments of a ranking term,
+	// as text.
+	SearchSettings() []string
+}
+
+// Substituting is a kind that builds something other than what some of its names ask for.
+type Substituting interface {
+	Kind
+	// Notice returns a message for the client that creates x, or "" if there is nothing to report.
+	Notice(x *catalog.Index) string
+}
