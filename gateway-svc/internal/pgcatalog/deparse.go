@@ -315,7 +315,7 @@ func (d *deparser) writeCall(e *expr.Call) {
 			d.writeExpr(e.Args[0], e)
 			d.b.WriteByte(' ')
 		}
-		d.b.WriteString(o.Name + " ")
+		d.b.WriteString(d.operatorName(o) + " ")
 		d.writeOperand(e.Args[len(e.Args)-1], e, true)
 		return
 	}
@@ -343,6 +343,10 @@ func (d *deparser) typeName(t value.Type) string {
 		return d.names.RegName(value.Regtype, t.OID())
 	case t.Kind == value.Array && t.Elem != value.Null:
 		return d.typeName(t.ElemType()) + "[]"
+	case t.Kind.IsVector():
+		if o, ok := d.names.(*Objects); ok {
+			return o.builtInTypeName(t)
+		}
 	case t.Mod != 0:
 	case t.Kind == value.Bpchar:
 		return "bpchar"

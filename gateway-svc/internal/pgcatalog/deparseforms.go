@@ -6,7 +6,6 @@ import (
 	"nodedb.internal/gateway-svc/internal/sql"
 	"nodedb.internal/gateway-svc/internal/sql/ast"
 	"nodedb.internal/gateway-svc/internal/sql/format"
-	"nodedb.internal/services/schema/catalog"
 	"nodedb.internal/services/sql/expr"
 	"nodedb.internal/services/sql/expr/extension"
 	"nodedb.internal/services/sql/value"
@@ -105,7 +104,7 @@ func (d *deparser) writeSubscript(e *expr.Subscript) {
 // plainCall renders a function call in the ordinary syntax.
 func (d *deparser) plainCall(f *expr.Overload, e *expr.Call) {
 	if o, ok := d.names.(*Objects); ok {
-		d.b.WriteString(o.functionQualifier(f.Name))
+		d.b.WriteString(o.qualifierOfFunction(f.ID))
 	}
 	d.b.WriteString(expr.QuoteIdent(f.Name) + "(")
 	for i, a := range e.Args {
@@ -152,11 +151,11 @@ func isPlainCall(x expr.Expr, text string) bool {
 	return plain
 }
 
+// callsExtension reports whether e uses a function or a type of an extension.
 func callsExtension(e expr.Expr) (calls bool) {
 	expr.Walk(e, func(x expr.Expr) bool {
-		if c, ok := x.(*expr.Call); ok && expr.Lookup(c.Func) != nil {
-			calls = calls || extension.Of(expr.Lookup(c.Func).Name) != nil
-		}
+		c, ok := x.(*expr.Call)
+		calls = calls || ok && extension.Declaring(c.Func) != nil || x.Type().Kind.IsVector()
 		return !calls
 	})
 	return calls
@@ -169,15 +168,4 @@ func afterDefault(s string) string {
 		return "(" + s + ")"
 	}
 	return s
-}
-
-// functionQualifier returns the "schema." prefix for a function of an extension whose schema is not on the
-// search path, and "" for any other function.
-func (o *Objects) functionQualifier(function string) string {
-	if of := extension.Of(function); of != nil {
-		if e := catalog.Extensions.Get(o.snap, of.Name); e != nil && !slices.Contains(o.effectiveSearchPath(), e.Schema) {
-			return expr.QuoteIdent(e.Schema) + "."
-		}
-	}
-	return ""
 }

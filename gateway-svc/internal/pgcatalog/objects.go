@@ -153,8 +153,8 @@ func (o *Objects) Visible(k value.Kind, oid uint32) (visible, exists bool) {
 		if name, visible := o.userType(oid); name != "" {
 			return visible, true
 		}
-		_, ok := value.ByOID(oid)
-		return ok, ok
+		t, ok := value.ByOID(oid)
+		return ok && o.qualifierOf(o.snap.ExtensionOfType(t)) == "", ok
 	case value.Regproc:
 		ok := allFunctions().byID[oid] != nil
 		return ok, ok
@@ -177,7 +177,7 @@ func (o *Objects) RegName(k value.Kind, oid uint32) string {
 		return expr.QuoteIdent(r.schema) + "." + expr.QuoteIdent(r.name)
 	case value.Regtype:
 		if t, ok := value.ByOID(oid); ok {
-			return value.FormatType(t)
+			return o.builtInTypeName(t)
 		}
 		name, _ := o.userType(oid)
 		return name
@@ -355,15 +355,15 @@ func (o *Objects) typeNamed(name string) (uint32, error) {
 		if err != nil {
 			return 0, err
 		}
-		if len(parts) > 1 && parts[len(parts)-2] != pgCatalog || len(parts) > 2 {
-			return 0, undefined
-		}
 		// A quoted or qualified name is looked up as a name in pg_type.
 		last := parts[len(parts)-1]
 		if last == "char" {
 			t, ok = value.Of(value.Char), true
 		} else {
 			t, ok = value.TypeByName(last)
+		}
+		if len(parts) > 2 || len(parts) == 2 && parts[0] != pgCatalog && parts[0] != o.snap.SchemaOfBuiltInType(t) {
+			return 0, undefined
 		}
 	} else {
 		t, ok = value.TypeByName(strings.Join(strings.Fields(strings.ToLower(bare)), " "))

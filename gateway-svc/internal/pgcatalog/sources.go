@@ -10,7 +10,6 @@ func fixedSources() map[string]source {
 		"pg_operator":                   generateOperators,
 		"pg_proc":                       generateFunctions,
 		"pg_tables":                     systemTables,
-		"pg_type":                       vectorTypes,
 		"pg_views":                      systemViews,
 		"pg_ts_config":                  textSearchConfigs,
 		"pg_ts_config_map":              textSearchMappings,

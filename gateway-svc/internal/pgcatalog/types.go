@@ -81,22 +81,6 @@ func (s *Schema) opclassOf(method string, p *partView) uint32 {
 	return s.opclasses()[opclass{method: s.methods()[method], typ: t.OID()}]
 }
 
-// vectorTypes generates the rows of pg_type for the types that PostgreSQL does not have: vector and
-// its array type.
-func vectorTypes(m *rowGenerator) error {
-	base := cols{
-		"oid": value.Of(value.Vector).OID(), "typname": "vector", "typarray": value.ArrayOf(value.Vector).OID(),
-		"typcategory": "U", "typtype": "b", "typlen": -1, "typdelim": ",", "typisdefined": true, "typtypmod": -1,
-		"typnamespace": pgCatalogOID, "typowner": firstSuperuser, "typalign": "i", "typstorage": "x",
-	}
-	if err := m.emitRow(base); err != nil {
-		return err
-	}
-	base["oid"], base["typname"], base["typelem"] = base["typarray"], "_vector", base["oid"]
-	base["typarray"], base["typcategory"], base["typsubscript"] = 0, "A", arraySubscripts
-	return m.emitRow(base)
-}
-
 // castCalls reports whether PostgreSQL implements a cast with a function, as opposed to a
 // binary-compatible cast or a conversion through text.
 func (s *Schema) castCalls(from, to value.Type) bool {

@@ -75,9 +75,12 @@ func (m *rowGenerator) emitEach(rows ...cols) error {
 
 func arrayName(t *catalog.Type) string { return value.TruncateName("_" + t.Name) }
 
-// pgTypes generates the rows of pg_type for user-defined types, table row types and their array
-// types.
+// pgTypes generates the rows of pg_type for vectors, user-defined types, table row types and their
+// array types.
 func pgTypes(m *rowGenerator) error {
+	if err := vectorTypes(m); err != nil {
+		return err
+	}
 	var all []*catalog.Type
 	if v, ok := m.requiredValue("oid"); ok && v.Kind() == value.OID {
 		id, _ := catalog.ElemOID(catalog.ID(v.Int()))
@@ -204,7 +207,7 @@ func typeDescriptions(_ *rowGenerator, t *catalog.Type) (rows []cols) {
 // typeDependencies generates the rows of pg_depend by which pg_dump orders types and the objects
 // that use them.
 func typeDependencies(m *rowGenerator) error {
-	var rows []cols
+	rows := vectorDependencies(m.v.Snapshot)
 	add := func(class int, oid any, sub uint32, on catalog.ID, kind string) {
 		rows = append(rows, cols{"classid": class, "objid": oid, "objsubid": sub, "refclassid": typeClassOID, "refobjid": on, "deptype": kind})
 	}

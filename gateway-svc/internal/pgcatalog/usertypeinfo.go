@@ -11,7 +11,10 @@ func (m *rowGenerator) describeDeclared(r cols, col *catalog.Column) {
 	t := m.v.Snapshot.Type(id)
 	if t == nil {
 		describeType(r, col.Type)
-		r["udt_catalog"], r["udt_schema"] = m.databaseName(), pgCatalog
+		r["udt_catalog"], r["udt_schema"] = m.databaseName(), m.v.Snapshot.SchemaOfBuiltInType(col.Type)
+		if col.Type.Kind.IsVector() {
+			r["data_type"] = "USER-DEFINED"
+		}
 		return
 	}
 	r["data_type"], r["udt_catalog"], r["udt_schema"], r["udt_name"] = "USER-DEFINED", m.databaseName(), t.Schema, t.Name

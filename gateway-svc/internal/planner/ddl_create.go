@@ -273,7 +273,7 @@ func (b *binder) checkStorable(column string, t value.Type, columnAt, typeAt int
 		if t.Ref == 0 {
 			return b.errorf(columnAt, dberr.InvalidTableDefinition, "column \"%s\" has pseudo-type %s", column, value.FormatType(t))
 		}
-	case value.Vector, value.Inet:
+	case value.Inet:
 		return b.unsupportedError(typeAt, "columns of type %s are not supported", value.FormatType(t))
 	}
 	return nil

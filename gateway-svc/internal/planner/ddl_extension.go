@@ -11,6 +11,7 @@ import (
 	"nodedb.internal/services/schema/catalog"
 	"nodedb.internal/services/sql/expr"
 	"nodedb.internal/services/sql/expr/extension"
+	"nodedb.internal/services/sql/value"
 )
 
 // plpgsql is the extension that every PostgreSQL database has. Schema dumps from PostgreSQL create
@@ -102,6 +103,10 @@ func (b *binder) removeExtensions(p *physical.Prepared, names []string, gone []c
 			views, why = append(views, c), append(why, c.Kind()+" "+b.displayName(c.Schema, c.Name)+" depends on function "+f)
 		} else {
 			b.dropExpressions(p, c, calls)
+			for _, col := range b.dropColumnsOfExtensions(p, c, names) {
+				what := "column " + col.Name + " of table " + b.displayName(c.Schema, c.Name)
+				lost, why = append(lost, what), append(why, what+" depends on type "+value.FormatType(col.Type.Bare()))
+			}
 		}
 	}
 	for _, what := range b.dropPolicies(dropped, func(p *catalog.Policy) bool {
@@ -120,6 +125,31 @@ func (b *binder) removeExtensions(p *physical.Prepared, names []string, gone []c
 		p.Changes = append(p.Changes, &catalog.Change{Record: new(catalog.Extensions.Drop(name))})
 	}
 	return nil
+}
+
+// dropColumnsOfExtensions drops the columns of a table whose types belong to one of the extensions,
+// and returns them.
+func (b *binder) dropColumnsOfExtensions(p *physical.Prepared, c *catalog.Collection, extensions []string) (dropped []*catalog.Column) {
+	if c.View != nil {
+		return nil
+	}
+	var actions []catalog.Action
+	for i := range c.Columns {
+		col := &c.Columns[i]
+		if e := b.Snapshot.ExtensionOfType(col.Type); e == nil || !slices.Contains(extensions, e.Name) {
+			continue
+		}
+		dropped = append(dropped, col)
+		for _, a := range b.dropColumn(p, c, col, true) { // This includes the columns that are generated from col.
+			if a.DropColumn == 0 || !slices.ContainsFunc(actions, func(x catalog.Action) bool { return x.DropColumn == a.DropColumn }) {
+				actions = append(actions, a)
+			}
+		}
+	}
+	if len(actions) > 0 {
+		p.Changes = append(p.Changes, &catalog.Change{AlterCollection: &catalog.AlterCollection{ID: c.ID, Actions: actions}})
+	}
+	return dropped
 }
 
 // dropExpressions drops the indexes, constraints, defaults and generated columns of a table for
@@ -190,6 +220,9 @@ func (b *binder) checkCallable(e *ast.Func) error {
 	of := extension.Of(e.Name)
 	if e.Name == "gen_random_uuid" && !system { // pgcrypto also provides this function
 		of = extension.Named("pgcrypto")
+	}
+	if of == nil && !system {
+		of = extension.Sharing(e.Name)
 	}
 	if of == nil && system {
 		return nil

@@ -9,6 +9,7 @@ import (
 	"nodedb.internal/services/base/dberr"
 	"nodedb.internal/services/schema/catalog"
 	"nodedb.internal/services/schema/index"
+	"nodedb.internal/services/schema/index/kind"
 	"nodedb.internal/services/sql/expr"
 )
 
@@ -62,6 +63,9 @@ func (b *binder) planCreateIndex(p *physical.Prepared, q *ast.CreateIndex) error
 	}
 	if err := index.Define(&ix); err != nil {
 		return err
+	}
+	if k, ok := index.As[kind.Substituting](&ix); ok && k.Notice(&ix) != "" {
+		addNotice(p, dberr.SuccessfulCompletion, "%s", k.Notice(&ix))
 	}
 	if q.Where != nil {
 		if ix.Where, err = b.indexPredicate(c, q.Where); err != nil {

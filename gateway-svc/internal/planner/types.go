@@ -25,7 +25,7 @@ func (b *binder) declaredType(n *ast.TypeName) (col catalog.Column, _ error) {
 	if n.Name == "char" {
 		t, ok = value.Of(value.Char), true // the quoted name "char" is the single-byte type
 	}
-	if !ok || n.Schema != "" && n.Schema != "pg_catalog" {
+	if !ok || n.Schema != "" && n.Schema != "pg_catalog" && n.Schema != b.Snapshot.SchemaOfBuiltInType(t) {
 		return b.userType(n)
 	}
 	mod, err := b.resolveTypmod(n, t)
@@ -125,8 +125,17 @@ func (b *binder) resolveTypmod(n *ast.TypeName, t value.Type) (int32, error) {
 			return 0, b.errorf(n.Pos(), dberr.InvalidParameterValue, "length for type %s cannot exceed 83886080", t.Kind)
 		}
 		return m, nil
-	case value.Vector:
-		return one()
+	case value.Vector, value.HalfVec:
+		m, err := one()
+		switch {
+		case err != nil:
+			return 0, err
+		case m < 1:
+			return 0, b.errorf(n.Pos(), dberr.InvalidParameterValue, "dimensions for type %s must be at least 1", t.Kind)
+		case m > value.MaxVectorDims:
+			return 0, b.errorf(n.Pos(), dberr.InvalidParameterValue, "dimensions for type %s cannot exceed %d", t.Kind, value.MaxVectorDims)
+		}
+		return m, nil
 	}
 	return 0, b.errorf(n.Pos(), dberr.SyntaxError, "type modifier is not allowed for type \"%s\"", n.Name)
 }

@@ -37,7 +37,11 @@ func (r *renaming) renameCall(f *ast.Func) ast.Expr {
 	if f.Schema != "pg_catalog" && f.Schema != "information_schema" {
 		f.Schema = ""
 	}
-	if of := extension.Of(f.Name); of != nil {
+	of := extension.Of(f.Name)
+	if of == nil && r.visible != nil && !expr.IsAggregate(f.Name) {
+		of = extension.Sharing(f.Name)
+	}
+	if of != nil {
 		if there := catalog.Extensions.Get(r.snap, of.Name); there != nil {
 			f.Schema = there.Schema
 		}
@@ -48,13 +52,26 @@ func (r *renaming) renameCall(f *ast.Func) ast.Expr {
 func (r *renaming) typeName(n *ast.TypeName) *ast.TypeName {
 	t := r.snap.Type(r.view.Types[Qualified(n.Schema, n.Name)])
 	if t == nil {
-		return n
+		return r.builtInTypeName(n)
 	}
 	now := &ast.TypeName{Schema: t.Schema, Name: t.Name, ArrayDims: n.ArrayDims}
 	if r.visible != nil && r.visible(value.Regtype, t.ID) {
 		now.Schema = ""
 	}
 	return now
+}
+
+// builtInTypeName gives a vector type the schema that it is in now, if its name needs one.
+func (r *renaming) builtInTypeName(n *ast.TypeName) *ast.TypeName {
+	t, _ := value.TypeByName(n.Name)
+	if !t.Kind.IsVector() && !t.Elem.IsVector() {
+		return n
+	}
+	now := *n
+	if now.Schema = ""; r.visible != nil && !r.visible(value.Regtype, catalog.ID(t.OID())) {
+		now.Schema = r.snap.SchemaOfBuiltInType(t)
+	}
+	return &now
 }
 
 // Calls returns the name of a function that the view calls and that belongs to one of the

@@ -103,7 +103,8 @@ func (j *Authorizer) columnDroppable(c *catalog.Collection, ids ...uint32) bool 
 			return false
 		}
 		typ, _ := catalog.ElemOID(col.TypeOID())
-		return j.typeDroppable(typ) || j.exprDroppable(col.Generated)
+		of := j.snap.ExtensionOfType(col.Type)
+		return j.typeDroppable(typ) || j.exprDroppable(col.Generated) || of != nil && j.dropExtension(of) == nil
 	})
 }
 

@@ -2,6 +2,7 @@ package index
 
 import (
 	"nodedb.internal/services/schema/index/btree"
+	"nodedb.internal/services/schema/index/hnsw"
 	"nodedb.internal/services/schema/index/kind"
 )
 
@@ -9,4 +10,5 @@ import (
 // keys.
 var Kinds = []kind.Kind{
 	btree.Kind{},
+	hnsw.Kind{},
 }
