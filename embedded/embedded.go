@@ -49,6 +49,9 @@ type Config struct {
 	// QueryMemory is the total memory for all queries in bytes. The default is a quarter of the
 	// available memory.
 	QueryMemory int64
+	// IndexMemory is the memory for vector and text indexes in bytes. The default is a quarter of the
+	// available memory.
+	IndexMemory int64
 	// StartTimeout limits how long Start waits for the database to be ready. By default there is no
 	// limit, because replaying a long log can be slow.
 	StartTimeout time.Duration
@@ -73,6 +76,7 @@ func New(cfg Config) *Services {
 	if cfg.Cache > 0 {
 		store.CacheBytes = config.Size(cfg.Cache)
 	}
+	store.IndexMemory = config.Size(cfg.IndexMemory)
 	front := frontend.DefaultConfig()
 	if cfg.Listen != "" {
 		front.PG.Addr = cfg.Listen

@@ -14,6 +14,7 @@ type Config struct {
 	CacheBytes    config.Size   // size of the store's block cache
 	KeyMemory     config.Size   // memory for keyspaces; 0 is a quarter of the available memory
 	SeriesMemory  config.Size   // memory for the series of time-series collections
+	IndexMemory   config.Size   // memory for vector and text indexes; 0 is a quarter of the available memory
 	SegmentBytes  config.Size   // size of a log segment; 0 derives it from the disk size
 	ReserveBytes  config.Size   // free disk space below which writes are refused
 	SnapshotBytes config.Size   // size at which a shard's log is truncated
@@ -57,6 +58,7 @@ func (c *Config) Configure(set *config.Set) {
 	set.Size(&c.CacheBytes, "storage-cache", "size of the block cache for stored data")
 	set.Size(&c.KeyMemory, "kv-memory", "memory for caching Redis keys; keys that do not fit are read from disk; 0: a quarter of the available memory")
 	set.Size(&c.SeriesMemory, "series-memory", "memory for the series (tag sets) of time-series collections; series that do not fit are read from disk")
+	set.Size(&c.IndexMemory, "index-memory", "memory for vector and text indexes; writes that add to them are refused when a tenth is left; 0: a quarter of the available memory")
 	set.Size(&c.SegmentBytes, "log-segment", "size of a Raft log segment file; 0: chosen from the size of the disk")
 	set.Size(&c.ReserveBytes, "disk-reserve", "free disk space below which writes are refused; 0: 2 GiB or a tenth of the disk, whichever is less")
 	set.Size(&c.SnapshotBytes, "log-per-shard", "size at which a shard's Raft log is truncated")
@@ -85,6 +87,8 @@ func (c *Config) Validate() error {
 		return errors.New("kv-memory must be at least 16KiB")
 	case c.SeriesMemory < 16<<10:
 		return errors.New("series-memory must be at least 16KiB")
+	case c.IndexMemory != 0 && c.IndexMemory < 64<<10:
+		return errors.New("index-memory must be at least 64KiB")
 	case c.SnapshotBytes < 64<<10:
 		return errors.New("log-per-shard must be at least 64KiB")
 	case c.CollectEvery < time.Second:

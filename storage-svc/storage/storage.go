@@ -125,14 +125,8 @@ func (s *Service) Build(env *process.Env) error {
 	s.registerMetrics(env.Metrics())
 	s.api.Queues(env.Metrics(), s.metrics)
 	env.Serve(api.Guarded{API: s.api, Registries: env.Registries()})
-	env.Trouble(func() error {
-		s.mu.Lock()
-		defer s.mu.Unlock()
-		if s.wal == nil {
-			return nil
-		}
-		return diskFull(s.wal)
-	})
+	env.Trouble(s.checkDiskSpace)
+	s.buildShadows(env)
 
 	env.Hold(lifecycle.WALRecovery, "log", func(context.Context) error { return s.openLog() })
 	env.Hold(lifecycle.CatalogOpen, "state", func(context.Context) error { return s.openState() })
@@ -230,7 +224,7 @@ func (s *Service) openShards(ctx context.Context) error {
 			Network: s.network, Oracle: s.oracle, Peers: s.api, Catalog: s.catalog, Tables: &engines.Tables{}, Detector: s.detector,
 			SampleThrottle: shard.NewSampleThrottle(),
 			Behind:         writebehind.NewBudget(writebehind.DefaultBytes),
-			Memory:         s.memory, Runtimes: s.runtimes,
+			Memory:         s.memory, Runtimes: s.runtimes, Shadows: s.api.Shadows,
 			Space:  func() error { return diskFull(wal) },
 			Logger: s.log, Metrics: s.metrics, Fatal: s.fatal, IsAlive: s.lives, OnLeadership: led, Config: s.cfg.shardConfig(),
 		},

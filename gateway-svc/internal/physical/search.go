@@ -36,7 +36,7 @@ func (r *Read) searchOp(x *Execution, src plan.Source) (plan.Op, error) {
 		return nil, err
 	}
 	src.Sorted = 0
-	op := &plan.Search{Source: src, Index: r.Search.Index.ID, OnlyHits: r.Search.OnlyHits, Else: acc}
+	op := &plan.Search{Source: src, Index: r.Search.Index.ID, Ranked: r.Search.Ranked, OnlyHits: r.Search.OnlyHits, Else: acc}
 	// Filter repeats every condition, so the terms beyond the limit can be left out.
 	for _, t := range r.Search.Terms[:min(len(r.Search.Terms), plan.MaxSearchTerms)] {
 		args := make([]value.Value, len(t.Args))

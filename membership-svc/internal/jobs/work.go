@@ -19,6 +19,8 @@ func (e *Engine) executeWork(ctx context.Context, j *metagroup.Job, w schema.Wor
 	switch w := w.(type) {
 	case *schema.Backfill:
 		return e.backfillIndex(ctx, j, w)
+	case *schema.AwaitShadow:
+		return e.awaitShadow(ctx, w)
 	case *schema.CheckRows:
 		return e.checkRows(ctx, w)
 	case *schema.RemoveRows:

@@ -6,6 +6,7 @@ import (
 	"nodedb.internal/membership-svc/internal/metagroup"
 	"nodedb.internal/services/base/dberr"
 	"nodedb.internal/services/schema/catalog"
+	"nodedb.internal/services/schema/index"
 )
 
 func (b *changeBuilder) createIndex(x *catalog.CreateIndex) error {
@@ -57,6 +58,7 @@ func createIndexSteps(j *metagroup.Job) []Step {
 	if ix.Unique {
 		fill = append(fill, &ClaimKeys{id, ix.ID})
 	}
+	fill = append(fill, awaitShadows(id, ix)...)
 	return []Step{
 		{Name: "delete_only", Publish: withIndex(id, ix, catalog.DeleteOnly), RaiseMinVersion: floor},
 		{Name: "write_only", Publish: withIndex(id, ix, catalog.WriteOnly), RaiseMinVersion: floor},
@@ -71,6 +73,16 @@ func createIndexSteps(j *metagroup.Job) []Step {
 			},
 		},
 	}
+}
+
+// awaitShadows returns the work that waits for those of a collection's indexes that have shadows.
+func awaitShadows(id catalog.ID, indexes ...catalog.Index) (work []Work) {
+	for i := range indexes {
+		if index.Shadowed(&indexes[i]) != nil {
+			work = append(work, &AwaitShadow{id, indexes[i].ID})
+		}
+	}
+	return work
 }
 
 // undoCreateIndex returns the steps that remove the index and the entries that writers and the

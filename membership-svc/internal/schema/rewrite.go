@@ -176,6 +176,7 @@ func rewriteSteps(j *metagroup.Job) []Step {
 	if rows := rowsToCheck(j); rows != nil { // The copy itself rejects NULLs.
 		steps[0].Work = append(steps[0].Work, &CheckRows{Collection: target, Checks: rows.Checks})
 	}
+	steps[0].Work = append(steps[0].Work, awaitShadows(target, j.Before.Indexes...)...)
 	if slices.ContainsFunc(j.Before.Indexes, func(x catalog.Index) bool { return x.Unique }) {
 		// This is a separate step so that rows with unique-key entries are never copied again, which
 		// could give them different keys.

@@ -39,6 +39,9 @@ type Work interface{ work() }
 // Backfill builds index entries for the rows that were written before the index existed.
 type Backfill struct{ Collection, Index catalog.ID }
 
+// AwaitShadow waits until the shards' leaders have built the shadow of an index, if it still exists.
+type AwaitShadow struct{ Collection, Index catalog.ID }
+
 // CheckRows fails if any row has NULL in a column listed in NotNull, or violates a constraint
 // listed in Checks.
 type CheckRows struct {
@@ -82,6 +85,7 @@ func (w *CopyRows) BeginAttempt(s *metagroup.State) []metagroup.Record {
 }
 
 func (*Backfill) work()         {}
+func (*AwaitShadow) work()      {}
 func (*CheckRows) work()        {}
 func (*RemoveRows) work()       {}
 func (*RemoveEntries) work()    {}

@@ -94,8 +94,10 @@ func samples() []sample {
 		})},
 		{"op-search", request(&plan.Search{
 			Source: plain, Index: 16400, Terms: []plan.SearchTerm{{Part: 1, Operator: 2, Args: []value.Value{value.NewText("raft")}}},
-			OnlyHits: true, Else: plan.Access{Index: 16401, Span: span},
+			Ranked: true, OnlyHits: true, Else: plan.Access{Index: 16401, Span: span},
 		})},
+		{"op-await-shadow", request(&plan.AwaitShadow{Table: table, Index: 16400})},
+		{"op-report-shadows", request(&plan.ReportShadows{})},
 		{"op-search-counts", request(&plan.SearchCounts{Source: plain, Index: 16400, Terms: []plan.SearchTerm{{Operator: 2}}})},
 		{"op-expand-items", request(&plan.Expand{Source: plain, Index: 16400, Spans: []plan.Span{span}, Groups: [][]uint32{{0}}})},
 		{"op-bulk-update-items", request(&plan.BulkUpdate{Update: update, Access: plan.Access{Index: 16400, Spans: []plan.Span{span}, Groups: [][]uint32{{0}}}})},

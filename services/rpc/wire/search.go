@@ -13,14 +13,14 @@ import (
 var searchOps = map[plan.Kind]opForm{
 	plan.KindSearch: newOpForm(func(op *plan.Search) searchForm {
 		return searchForm{
-			Source: appendSource(nil, &op.Source), Index: uint32(op.Index), Terms: packList(op.Terms, appendSearchTerm), OnlyHits: op.OnlyHits,
+			Source: appendSource(nil, &op.Source), Index: uint32(op.Index), Terms: packList(op.Terms, appendSearchTerm), Ranked: op.Ranked, OnlyHits: op.OnlyHits,
 			ElseIndex: uint32(op.Else.Index), ElseSpan: appendSpan(nil, op.Else.Span), ElseSpans: packList(op.Else.Spans, appendSpan),
 			ElseGroups: packGroups(op.Else.Groups),
 		}
 	}, func(w *searchForm) (*plan.Search, error) {
 		var f fields
 		op := &plan.Search{
-			Source: f.unpackSource(w.Source), Index: catalog.ID(w.Index), Terms: f.unpackSearchTerms(w.Terms), OnlyHits: w.OnlyHits,
+			Source: f.unpackSource(w.Source), Index: catalog.ID(w.Index), Terms: f.unpackSearchTerms(w.Terms), Ranked: w.Ranked, OnlyHits: w.OnlyHits,
 			Else: plan.Access{Index: catalog.ID(w.ElseIndex), Span: f.unpackSpan(w.ElseSpan), Spans: f.unpackSpans(w.ElseSpans), Groups: f.unpackGroups(w.ElseGroups)},
 		}
 		return op, f.err
@@ -32,12 +32,22 @@ var searchOps = map[plan.Kind]opForm{
 		op := &plan.SearchCounts{Source: f.unpackSource(w.Source), Index: catalog.ID(w.Index), Terms: f.unpackSearchTerms(w.Terms)}
 		return op, f.err
 	}),
+	plan.KindAwaitShadow: newOpForm(func(op *plan.AwaitShadow) tableForm {
+		f := packTable(op.Table)
+		f.Index = uint32(op.Index)
+		return f
+	}, func(w *tableForm) (*plan.AwaitShadow, error) {
+		return &plan.AwaitShadow{Table: w.table(), Index: catalog.ID(w.Index)}, nil
+	}),
+	plan.KindReportShadows: newOpForm(func(*plan.ReportShadows) tableForm { return tableForm{} },
+		func(*tableForm) (*plan.ReportShadows, error) { return &plan.ReportShadows{}, nil }),
 }
 
 type searchForm struct {
 	Source     []byte
 	Index      uint32
 	Terms      []byte
+	Ranked     bool
 	OnlyHits   bool
 	ElseIndex  uint32
 	ElseSpan   []byte

@@ -106,6 +106,8 @@ type Index struct {
 	// ranged or inverted builds the entries. Both are nil if the kind does neither.
 	ranged   kind.Ranged
 	inverted kind.Inverted
+	shadowed kind.Shadowed // set instead of them if the index has a shadow
+	inputs   []int         // for a shadowed index, the positions of the columns that it uses
 	parts    []part
 	where    *exec.Compiled
 	// columns and types hold each column's position in a row and its type, indexed by column ID, for
@@ -130,6 +132,11 @@ func New(c *catalog.Collection, d *catalog.Index) (*Index, error) {
 	x.ranged, _ = k.(kind.Ranged)
 	if inverted, ok := k.(kind.Inverted); ok && inverted.StoresItems(d) {
 		x.inverted = inverted
+	}
+	if x.shadowed = kind.ShadowedBy(k, d); x.shadowed != nil {
+		if x.inputs, err = inputsOf(c, d); err != nil {
+			return nil, err
+		}
 	}
 	stored := d.Where != nil
 	for i := range d.Parts {

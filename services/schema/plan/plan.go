@@ -76,8 +76,10 @@ const (
 	KindSeriesScan   Kind = 97
 	KindSeriesDelete Kind = 98
 
-	KindSearch       Kind = 112
-	KindSearchCounts Kind = 113
+	KindSearch        Kind = 112
+	KindSearchCounts  Kind = 113
+	KindAwaitShadow   Kind = 114
+	KindReportShadows Kind = 115
 )
 
 // Op is an operation. The set is closed.

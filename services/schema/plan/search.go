@@ -1,6 +1,8 @@
 package plan
 
 import (
+	"strings"
+
 	"nodedb.internal/services/schema/catalog"
 	"nodedb.internal/services/sql/value"
 )
@@ -16,6 +18,8 @@ type Search struct {
 	Source Source
 	Index  catalog.ID
 	Terms  []SearchTerm
+	// Ranked is set if the shadow ranks rows by the first sort key. Otherwise only its hits can pass Filter.
+	Ranked bool
 	// OnlyHits is set for a ranked search if Filter rejects all rows that the shadow does not
 	// return. Otherwise such rows follow the hits.
 	OnlyHits bool
@@ -59,4 +63,76 @@ func (o *SearchCounts) About() About {
 	a := o.Source.aboutRead().withScan(Access{})
 	a.AtLeader = true
 	return a
+}
+
+// AwaitShadow waits until the shadow of an index, on the process that leads the shard, has all
+// stored rows and no deferred work. It fails if the shadow cannot be built. It returns one row with
+// one boolean, which is false if the caller must ask again.
+type AwaitShadow struct {
+	Table Table
+	Index catalog.ID
+}
+
+func (*AwaitShadow) Kind() Kind     { return KindAwaitShadow }
+func (o *AwaitShadow) About() About { return About{Class: Maintains, Table: o.Table} }
+
+// ReportShadows returns a ShadowReport for each shadow of the storage process that receives it. It
+// concerns no shard.
+type ReportShadows struct{}
+
+func (*ReportShadows) Kind() Kind   { return KindReportShadows }
+func (*ReportShadows) About() About { return About{Class: Reads, Open: true} }
+
+// ShadowState says whether a shadow serves searches.
+type ShadowState string
+
+const (
+	ShadowBuilding ShadowState = "building" // Searches wait for it.
+	ShadowReady    ShadowState = "ready"
+	ShadowFailed   ShadowState = "failed" // Searches scan.
+)
+
+// ShadowReport describes the shadow of one index in one process.
+type ShadowReport struct {
+	Collection, Index catalog.ID
+	State             ShadowState
+	Rows, DeadRows    int64
+	Backlog           int64 // rows that it has yet to add, link or merge
+	Bytes             int64
+	// These are the memory that all shadows of the process use, that they may use, and that is left for new rows.
+	NodeBytes, NodeLimit, NodeRoom int64
+}
+
+func (r *ShadowReport) numbers() []*int64 {
+	return []*int64{&r.Rows, &r.DeadRows, &r.Backlog, &r.Bytes, &r.NodeBytes, &r.NodeLimit, &r.NodeRoom}
+}
+
+// ShadowReportRows returns the result of ReportShadows.
+func ShadowReportRows(reports []ShadowReport) *value.Batch {
+	types := []value.Type{value.Of(value.Text)}
+	for range 2 + len(new(ShadowReport).numbers()) {
+		types = append(types, value.Of(value.Int8))
+	}
+	b := value.NewBatch(types, len(reports))
+	for _, r := range reports {
+		row := []value.Value{value.NewText(string(r.State)), value.NewInt(value.Int8, int64(r.Collection)), value.NewInt(value.Int8, int64(r.Index))}
+		for _, n := range r.numbers() {
+			row = append(row, value.NewInt(value.Int8, *n))
+		}
+		b.AppendRow(row)
+	}
+	return b
+}
+
+// AppendShadowReports decodes the result of ReportShadows.
+func AppendShadowReports(reports []ShadowReport, b *value.Batch) []ShadowReport {
+	for i := range b.N {
+		row := b.Row(nil, i)
+		r := ShadowReport{State: ShadowState(strings.Clone(row[0].Str())), Collection: catalog.ID(row[1].Int()), Index: catalog.ID(row[2].Int())}
+		for j, n := range r.numbers() {
+			*n = row[3+j].Int()
+		}
+		reports = append(reports, r)
+	}
+	return reports
 }

@@ -20,6 +20,7 @@ import (
 	"nodedb.internal/services/schema/catalog"
 	"nodedb.internal/services/schema/plan"
 	"nodedb.internal/services/sql/value"
+	"nodedb.internal/storage-svc/internal/shadow"
 	"nodedb.internal/storage-svc/internal/shard"
 	"nodedb.internal/storage-svc/internal/shard/locktable"
 )
@@ -29,6 +30,8 @@ type API struct {
 	// LeaderTimeout is how long a request to another shard waits for that shard to have a
 	// leader. Zero means no limit. It must not change after the first request.
 	LeaderTimeout time.Duration
+	// Shadows holds the shadows of the process's indexes. It may be nil, and must not change either.
+	Shadows *shadow.Set
 
 	node      string
 	directory rpcclient.Directory
@@ -161,6 +164,9 @@ func (a *API) Execute(ctx context.Context, req *wire.ExecuteRequest, sink func(*
 		return nil, err
 	}
 	defer a.requests.Done()
+	if req.Op.Kind() == plan.KindReportShadows {
+		return a.reportShadows(sink)
+	}
 	if s == nil {
 		return nil, errNotHere(req.Shard)
 	}

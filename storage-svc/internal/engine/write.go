@@ -34,6 +34,9 @@ type Tx interface {
 	Horizon() uint64
 	// KeyShares returns the number of KEY SHARE locks that the transaction has taken.
 	KeyShares() int
+	// GrowIndex returns an OutOfMemory error unless there is room for a row that adds the given
+	// number of bytes to the shadow of the named index.
+	GrowIndex(index string, bytes int64) error
 }
 
 // Writer evaluates one write operation, one target (a row or key) at a time. It may be called under

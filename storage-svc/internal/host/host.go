@@ -125,6 +125,9 @@ func (h *Host) startReplica(ctx context.Context, d *catalog.Shard) error {
 	o := h.cfg.Shard
 	o.Node, o.Epoch, o.First, o.Last, o.DB, o.Log = h.cfg.Node, d.Epoch, d.First, d.Last, h.cfg.State, h.cfg.Log.Group(uint64(d.ID))
 	o.Voters, o.Join = d.Replicas, !d.On(h.cfg.Node)
+	if WasSplit(h.cfg.Catalog.Current(), d.ID) { // Its rows reach the shadows through the new shards.
+		o.Shadows = nil
+	}
 	left := h.hasLog(d.ID)
 	if !left {
 		if begins, err := h.initOptions(ctx, d, &o); !begins {

@@ -32,6 +32,9 @@ type eval struct {
 	took   bool
 	waited string
 
+	// indexBytes is the index memory that the writes of an autocommit statement need.
+	indexBytes int64
+
 	err    error // an error in Wrote, which close returns
 	writes []write
 	index  map[string]int // positions in writes, once there are many

@@ -94,6 +94,8 @@ func (s *Shard) ExecuteInterruptible(ctx context.Context, req *wire.ExecuteReque
 		return s.executeWrite(ctx, req, sink)
 	case *plan.BackfillIndex:
 		return s.backfill(ctx, req, op, sink)
+	case *plan.AwaitShadow:
+		return s.awaitShadow(ctx, req, op, sink)
 	case *plan.Prepare:
 		return s.prepared.prepare(ctx, req, op)
 	case *plan.Commit:

@@ -126,7 +126,7 @@ func (f *fsm) writeBatch(b *pebble.Batch) error {
 		return err
 	}
 	f.s.statistics.cache.countChanges(b)
-	if err := f.s.db.Apply(b, pebble.NoSync); err != nil {
+	if err := f.s.feed.Write(f.s.db.DB, b); err != nil {
 		return err
 	}
 	f.s.behind.Settle()

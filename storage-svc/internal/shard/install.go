@@ -60,6 +60,7 @@ func (f *fsm) Restore(r io.Reader) error {
 	}
 	f.s.reads.undecided.begin()
 	a, err := f.s.db.Import(f.s.ctx, f.s.id, r)
+	f.s.feed.Replaced()
 	if err != nil {
 		return fmt.Errorf("install the state of shard %d: %w", f.s.id, err)
 	}

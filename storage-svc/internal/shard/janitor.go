@@ -46,6 +46,7 @@ func (s *Shard) expireOutcomes(ctx context.Context) {
 func (s *Shard) runCleanup(t time.Time) []*plan.Decide {
 	s.mu.Lock()
 	defer s.mu.Unlock()
+	s.recountIndexBytes()
 	if !s.lead.ready {
 		return nil
 	}

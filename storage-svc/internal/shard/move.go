@@ -66,6 +66,7 @@ func (ea *spillAreas) movePart(a *area, from *mvcc.SpillArea, upper []byte, last
 		ent.then = append(ent.then, func() {
 			ea.committed = slices.DeleteFunc(ea.committed, func(b *area) bool { return a == b })
 			s.prepared.intentCount.Add(-1)
+			s.recountIndexBytes()
 			close(a.removed)
 		})
 	}

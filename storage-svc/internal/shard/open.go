@@ -66,6 +66,9 @@ func (ot *openTxns) drop(tx *txn) {
 		ot.removeFromOpen(tx)
 	}
 	ot.s.areas.removeArea(tx)
+	if tx.indexBytes > 0 {
+		ot.s.recountIndexBytes()
+	}
 	ot.s.locks.Release(&tx.Owner)
 }
 

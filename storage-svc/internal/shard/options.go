@@ -12,6 +12,7 @@ import (
 	"nodedb.internal/services/schema/plan"
 	"nodedb.internal/services/sql/exec"
 	"nodedb.internal/storage-svc/internal/engine/engines"
+	"nodedb.internal/storage-svc/internal/shadow"
 	"nodedb.internal/storage-svc/internal/shard/locktable"
 	"nodedb.internal/storage-svc/internal/state"
 	"nodedb.internal/storage-svc/internal/writebehind"
@@ -64,6 +65,7 @@ type Options struct {
 	Tables         *engines.Tables
 	Detector       *locktable.Detector
 	Runtimes       []engines.Runtime // If nil, the shard creates its own, with 1 GiB of memory.
+	Shadows        *shadow.Set       // If nil, searches scan.
 	SampleThrottle SampleThrottle    // If nil, only ANALYZE takes full samples of tables.
 	Memory         *exec.Pool        // memory for the rows that reads hold; nil is unlimited
 	Space          func() error      // returns a DiskFull error while writes must be rejected

@@ -211,6 +211,9 @@ func (pt *preparedTxns) tryPrepare(req *wire.ExecuteRequest, op *plan.Prepare, f
 		s.proposer.setQuiet(ent, markKey(s.id, vs, p.id), appendMark(nil, p.anchor, minCommit, byVShard[vs]))
 	}
 	s.txns.removeFromOpen(tx)
+	if tx.indexBytes > 0 {
+		s.recountIndexBytes()
+	}
 	pt.add(p)
 	ent.then = append(ent.then, func() { p.applied = true })
 	cmd = newCommand()

@@ -41,6 +41,12 @@ func (rd *reads) read(ctx context.Context, req *wire.ExecuteRequest, sink func(*
 	if err != nil {
 		return nil, err
 	}
+	searcher, searches := r.(engine.Searcher)
+	if searches {
+		if req, err = rd.atTimestamp(ctx, req); err != nil {
+			return nil, err
+		}
+	}
 	small := 0
 	if len(req.Together) > 0 {
 		small = wire.SmallRows
@@ -64,6 +70,18 @@ func (rd *reads) read(ctx context.Context, req *wire.ExecuteRequest, sink func(*
 	if err != nil {
 		return nil, err
 	}
+	if searches {
+		shards := together
+		if len(shards) == 0 {
+			shards = []*Shard{s}
+		}
+		index, err := openShadow(ctx, shards, seen, table.ID, searcher.Index())
+		if err != nil {
+			return nil, err
+		}
+		defer index.Close()
+		searcher.UseShadow(index)
+	}
 	memory := s.opts.Memory.Budget(s.cfg.WorkMem)
 	defer memory.Close()
 	rows, err := r.Open(seen, small, memory)
@@ -79,9 +97,10 @@ func (rd *reads) read(ctx context.Context, req *wire.ExecuteRequest, sink func(*
 
 // scope describes the keys that a read will access, which determines the intents that affect it.
 type scope struct {
-	coll catalog.ID
-	span engine.Span // set only for a scan
-	keys [][]byte    // prefixes, for a read by key
+	coll    catalog.ID
+	span    engine.Span // set only for a scan
+	keys    [][]byte    // prefixes, for a read by key
+	allRows bool        // The read can also access rows outside span.
 	// confirmed is true if a quorum has confirmed leadership since the read's timestamp was issued.
 	confirmed bool
 	query     bool // The rows are only returned, and no write depends on them.
@@ -93,7 +112,7 @@ func scopeOf(op plan.Op, shard uint32) scope {
 	a := op.About()
 	switch {
 	case a.Scans:
-		return scope{coll: a.Table.ID, span: engine.SpanOf(&a, shard)}
+		return scope{coll: a.Table.ID, span: engine.SpanOf(&a, shard), allRows: op.Kind() == plan.KindSearch}
 	case a.Keys != nil:
 		return keyScope(a.Table.ID, a.Keys, shard)
 	}
@@ -112,6 +131,9 @@ func keyScope(coll catalog.ID, keys []plan.Key, shard uint32) scope {
 func (sc *scope) covers(prefix []byte) bool {
 	if mvcc.CollectionOf(prefix) != sc.coll {
 		return false
+	}
+	if sc.allRows && mvcc.IndexOf(prefix) == 0 {
+		return true
 	}
 	if sc.keys != nil {
 		for _, k := range sc.keys {

@@ -16,6 +16,7 @@ import (
 	"nodedb.internal/services/sql/sequence"
 	"nodedb.internal/services/sql/value"
 	"nodedb.internal/storage-svc/internal/engine"
+	"nodedb.internal/storage-svc/internal/shadow"
 	"nodedb.internal/storage-svc/internal/shard/locktable"
 	"nodedb.internal/storage-svc/internal/state"
 	"nodedb.internal/storage-svc/internal/writebehind"
@@ -32,6 +33,7 @@ type Shard struct {
 
 	group   *raftgroup.Group
 	behind  *writebehind.Buffer
+	feed    *shadow.Feed
 	metrics *Metrics
 	ctx     context.Context
 	stop    context.CancelFunc
@@ -115,6 +117,7 @@ func Open(id uint32, o Options) (*Shard, error) {
 	if err != nil {
 		return nil, err
 	}
+	s.feed = o.Shadows.Attach(id, o.First, o.Last)
 	machine := &fsm{s: s, applied: a, split: split}
 	machine.caughtUp.Store(caughtUp)
 	s.group, err = raftgroup.Start(raftgroup.Config{
@@ -125,6 +128,7 @@ func Open(id uint32, o Options) (*Shard, error) {
 	if err != nil {
 		s.stop()
 		s.close()
+		s.feed.Close()
 		return nil, err
 	}
 	s.tasks.Go(func() { s.proposer.proposeLoop(s.ctx) })
@@ -149,6 +153,7 @@ func (s *Shard) Close(ctx context.Context) error {
 	s.mu.Unlock()
 	s.tasks.Wait() // The proposer must stop first, because it adds to inFlight.
 	s.proposer.inFlight.Wait()
+	s.feed.Close()
 	return errors.Join(err, s.behind.Close(ctx))
 }
 

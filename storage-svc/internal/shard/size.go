@@ -33,6 +33,9 @@ func (s *Shard) serveSize(ctx context.Context, req *wire.ExecuteRequest, op *pla
 		return nil, err
 	}
 	n, err := s.db.Size(ctx, lower, upper)
+	if op.Index != 0 {
+		n += s.feed.Share(op.Collection, op.Index)
+	}
 	if err == nil && sink != nil {
 		b := value.NewBatch([]value.Type{value.Of(value.Int8)}, 1)
 		b.AppendRow([]value.Value{value.NewInt(value.Int8, n)})

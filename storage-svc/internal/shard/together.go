@@ -7,6 +7,7 @@ import (
 
 	"nodedb.internal/services/base/dberr"
 	"nodedb.internal/services/rpc/wire"
+	"nodedb.internal/services/schema/plan"
 	"nodedb.internal/services/sql/value"
 	"nodedb.internal/storage-svc/internal/engine"
 	"nodedb.internal/storage-svc/internal/mvcc"
@@ -36,7 +37,7 @@ func openViews(ctx context.Context, shards []*Shard, req *wire.ExecuteRequest, s
 		if p.Statement == 0 {
 			one.Txn = wire.Txn{}
 		}
-		sc := scope{coll: a.Table.ID, confirmed: true, query: true}
+		sc := scope{coll: a.Table.ID, confirmed: true, query: true, allRows: req.Op.Kind() == plan.KindSearch}
 		if a.Scans {
 			sc.span = engine.SpanOf(&a, s.id)
 		}

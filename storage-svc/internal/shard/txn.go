@@ -51,6 +51,8 @@ type txn struct {
 	rows    *value.Batch // the rows that the running statement returns
 	// affected is the row count that is stored with the outcome of the commit.
 	affected int64
+	// indexBytes is the index memory that is reserved for its rows.
+	indexBytes int64
 }
 
 // newTxn returns a transaction that has no locks or writes yet.

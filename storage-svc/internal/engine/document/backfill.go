@@ -32,6 +32,10 @@ func (w *writer) backfillRow(tx engine.Tx, op *plan.BackfillIndex, prefix []byte
 		return dberr.New(dberr.SchemaChanged, "index %d is gone", op.Index)
 	}
 	w.after.Set(w.old, v.VShard(), mvcc.UserKey(prefix))
+	if x.Shadowed() != nil { // Each process builds its shadow itself, so the row only has to be checked.
+		_, _, err := x.ShadowParts(w.ctx, &w.after)
+		return err
+	}
 	if x.Inverted() {
 		return w.backfillItems(tx, x, mvcc.UserKey(prefix), v.VShard())
 	}

@@ -4,7 +4,6 @@ import (
 	"bytes"
 	"context"
 
-	"nodedb.internal/services/sql/value"
 	"nodedb.internal/storage-svc/internal/engine"
 	"nodedb.internal/storage-svc/internal/mvcc"
 )
@@ -51,15 +50,19 @@ func (r *reader) forEachRow(ctx context.Context, s *engine.Shard, f func(prefix 
 
 // mayPass reports whether a row passes the filter or would make the read fail.
 func (r *reader) mayPass(prefix []byte, v mvcc.Version) bool {
+	passes, err := r.passesFilter(prefix, v)
+	return passes || err != nil
+}
+
+func (r *reader) passesFilter(prefix []byte, v mvcc.Version) (_ bool, err error) {
 	if r.src.Filter == nil {
-		return true
+		return true, nil
 	}
-	var passes value.Value
-	var err error
-	if r.vals, err = r.layout.decodeRow(r.vals, prefix, v); err == nil {
-		r.spare.Reset(r.layout.all)
-		r.spare.AppendRow(r.vals)
-		passes, err = r.filter.Eval(r.ctx, &r.spare, 0)
+	if r.vals, err = r.layout.decodeRow(r.vals, prefix, v); err != nil {
+		return false, err
 	}
-	return err != nil || passes.IsTrue()
+	r.spare.Reset(r.layout.all)
+	r.spare.AppendRow(r.vals)
+	passes, err := r.filter.Eval(r.ctx, &r.spare, 0)
+	return err == nil && passes.IsTrue(), err
 }

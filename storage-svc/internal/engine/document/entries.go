@@ -92,6 +92,12 @@ func (w *writer) updateIndexEntries(tx engine.Tx, pk []byte, vshard uint16, befo
 		if err := w.reportUniqueKeys(x, before != nil, after != nil, pk, vshard); err != nil {
 			return err
 		}
+		if x.Shadowed() != nil {
+			if err := w.admitToShadow(tx, x, pk, before, after); err != nil {
+				return err
+			}
+			continue
+		}
 		if x.Inverted() {
 			if err := w.updateItemEntries(tx, x, pk, vshard, before != nil, after != nil); err != nil {
 				return err

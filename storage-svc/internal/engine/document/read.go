@@ -27,6 +27,7 @@ type reader struct {
 	shards []engine.Shard
 	small  int            // rows to examine before failing with Spreads; 0 is unlimited
 	walk   *engine.Walker // set only for a scan
+	source rowSource      // replaces walk and keys in a search
 	keys   []plan.Key     // keys that remain to be read
 	looked int            // rows examined so far
 	batch  int            // rows to examine for the next batch
@@ -65,8 +66,10 @@ func (t *Table) Reader(op plan.Op, c *expr.Ctx, now int64) (engine.Reader, error
 			return nil, err
 		}
 	}
-	r.limit, err = newLimit(src)
-	return r, err
+	if r.limit, err = newLimit(src); err != nil {
+		return nil, err
+	}
+	return r.asSearcher(op)
 }
 
 // Open returns an operator that reads the rows of all given shards as if they were one shard.
@@ -109,14 +112,19 @@ func (r *reader) buildPipeline(budget *exec.Budget) (exec.Operator, error) {
 		}
 		op = &exec.Sort{Input: op, Keys: keys, Limit: src.Limit, C: r.ctx, Memory: budget}
 	}
-	if src.Project != nil {
-		p, err := exec.NewProjection(src.Project)
-		if err != nil {
-			return nil, err
-		}
-		op = &exec.Project{Input: op, Projection: p, C: r.ctx}
+	return r.project(op)
+}
+
+// project adds the source's projection on top of rows.
+func (r *reader) project(rows exec.Operator) (exec.Operator, error) {
+	if r.src.Project == nil {
+		return rows, nil
 	}
-	return op, nil
+	p, err := exec.NewProjection(r.src.Project)
+	if err != nil {
+		return nil, err
+	}
+	return &exec.Project{Input: rows, Projection: p, C: r.ctx}, nil
 }
 
 // fillBatch is the pipeline's source. It produces the next rows that pass the filter and the limits. If
@@ -192,6 +200,9 @@ func (r *reader) filterLastRow(b *value.Batch) error {
 }
 
 func (r *reader) next(ctx context.Context) (prefix []byte, v mvcc.Version, ok bool, err error) {
+	if r.source != nil {
+		return r.source(ctx)
+	}
 	if r.walk != nil {
 		return r.walk.Next(ctx)
 	}

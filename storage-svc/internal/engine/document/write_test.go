@@ -30,6 +30,7 @@ func (m *memory) Unlock([]byte, bool)                                   {}
 func (m *memory) Wrote(prefix []byte) bool                              { return m.wrote[string(prefix)] }
 func (m *memory) Committed([]byte) (v mvcc.Version, ok bool, err error) { return v, false, nil }
 func (m *memory) Settled([]byte) (v mvcc.Version, ok bool, err error)   { return v, false, nil }
+func (m *memory) GrowIndex(string, int64) error                         { return nil }
 func (m *memory) KeyShares() int                                        { return 0 }
 func (m *memory) Snapshot() uint64                                      { return m.snapshot }
 func (m *memory) Horizon() uint64                                       { return m.horizon }
