@@ -76,7 +76,7 @@ type (
 	}
 
 	// DeleteKeys deletes the rows whose keys are in the leading columns of its input. It returns the
-	// remaining columns. With RowByRow, those begin with the Visible public columns of the row.
+	// remaining columns. With RowByRow, the Visible public columns of the row come between the two.
 	DeleteKeys struct {
 		RowByRow bool // as in Insert
 		Triggers *trigger.Set

@@ -12,9 +12,10 @@ import (
 )
 
 // Action plans the referential action SET NULL, SET DEFAULT or ON UPDATE CASCADE for the given
-// columns of a foreign key.
+// columns of a foreign key. Without columns, it plans an ON DELETE CASCADE that fires triggers. replica is
+// as in Context.
 func Action(snap *catalog.Snapshot, r catalog.Reference, action catalog.RefAction, columns []uint32, replica bool) (a *physical.Action, err error) {
-	b, c := newBinder(&Context{Snapshot: snap}, ""), r.Child
+	b, c := newBinder(&Context{Snapshot: snap, Replica: replica}, ""), r.Child
 	read, input := slices.Clone(c.PrimaryKey), map[uint32]int{}
 	for i := range c.Columns {
 		if col := &c.Columns[i]; isWritable(col) {
@@ -29,6 +30,15 @@ func Action(snap *catalog.Snapshot, r catalog.Reference, action catalog.RefActio
 	}
 	for _, id := range c.PrimaryKey {
 		a.Rewrite.KeyTypes = append(a.Rewrite.KeyTypes, c.KeyType(id))
+	}
+	if columns == nil {
+		b.discardNeedsAfter(0) // A delete evaluates no defaults and no checks.
+		a.Triggers, err = b.triggersToFire(c, catalog.DeleteEvent, nil)
+		a.Source.Lock, a.RowByRow, a.RequiredPrivileges = plan.ForUpdate, true, b.needs
+		return a, err
+	}
+	if a.Triggers, err = b.triggersToFire(c, catalog.UpdateEvent, withGeneratedColumns(c, columns)); err != nil {
+		return nil, err
 	}
 	for _, id := range r.Key.Columns {
 		a.Key = append(a.Key, len(c.PrimaryKey)+input[id])
@@ -59,7 +69,7 @@ func Action(snap *catalog.Snapshot, r catalog.Reference, action catalog.RefActio
 		a.InPlace = u
 		u.Checks, err = b.rowChecks(c, u.Source.Columns)
 	}
-	a.RequiredPrivileges = b.needs
+	a.RequiredPrivileges, a.RowByRow = b.needs, a.Triggers != nil || b.callsRoutine
 	return a, err
 }
 

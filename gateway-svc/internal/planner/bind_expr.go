@@ -254,6 +254,9 @@ func (b *binder) resolveColumnRef(s *scope, parts []string, offset int) (expr.Ex
 }
 
 func (b *binder) wholeRow(it *scopeItem, offset int) expr.Expr {
+	if it.whole != nil {
+		return b.newColumnRef(it.whole, it.name, offset)
+	}
 	// The whole row of a function that returns one scalar column is that column.
 	if it.scalar || len(it.cols) == 1 && it.cols[0].table == 0 && it.cols[0].name == it.name {
 		return b.colExpr(it, &it.cols[0], offset)

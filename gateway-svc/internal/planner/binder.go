@@ -78,6 +78,11 @@ type binder struct {
 	security      physical.Security
 	inPolicies    []catalog.ID // the tables whose policies are being bound
 	policyChanges []policyChange
+	// droppedTriggers lists the triggers that the statement drops because of what they depend on.
+	droppedTriggers []catalog.TableTrigger
+	// firesTriggers is set if the plan fires a trigger, and cascades becomes Prepared.Cascades.
+	firesTriggers bool
+	cascades      []physical.Cascade
 	// modes becomes Prepared.Modes.
 	modes map[catalog.ID]lock.Mode
 }

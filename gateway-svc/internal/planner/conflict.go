@@ -7,17 +7,26 @@ import (
 	"nodedb.internal/gateway-svc/internal/planner/logical"
 	"nodedb.internal/gateway-svc/internal/planner/optimize"
 	"nodedb.internal/gateway-svc/internal/sql/ast"
+	"nodedb.internal/gateway-svc/internal/trigger"
 	"nodedb.internal/services/base/dberr"
 	"nodedb.internal/services/schema/catalog"
 	"nodedb.internal/services/schema/plan"
 	"nodedb.internal/services/sql/expr"
 )
 
-// bindOnConflict binds ON CONFLICT.
+var errNoArbiter = dberr.New(dberr.InvalidColumnReference, "there is no unique or exclusion constraint matching the ON CONFLICT specification")
+
+// bindOnConflict binds ON CONFLICT. For DO UPDATE, prepareUpsert completes the result.
 func (b *binder) bindOnConflict(n *physical.Insert, ins *insertion, s *scope) error {
 	oc, c := ins.stmt.OnConflict, ins.coll
 	if ins.stmt.Upsert {
 		return b.errorf(oc.Pos(), dberr.SyntaxError, "UPSERT cannot have an ON CONFLICT clause")
+	}
+	if c.IsView() { // A view has no constraints, so its INSTEAD OF triggers receive every row.
+		if oc.DoNothing && len(oc.Columns) == 0 && oc.Constraint == "" {
+			return nil
+		}
+		return errNoArbiter
 	}
 	if err := b.findArbiters(n, ins.stmt, b.visibleTarget(c)); err != nil {
 		return err
@@ -72,20 +81,11 @@ func (b *binder) bindOnConflict(n *physical.Insert, ins *insertion, s *scope) er
 	b.given = slices.DeleteFunc(b.given, func(o catalog.ColumnRef) bool { return o.Collection == c.ID }) // an error must not show values of the existing row
 	b.needToAssign(c, oc.Set)
 	lo := b.opt.NewLowerer(nil)
-	place := func(x expr.Expr, what string) (expr.Expr, error) {
+	place := func(x expr.Expr) (expr.Expr, error) {
 		if logical.HasSubquery(x) {
 			return nil, b.unsupportedError(oc.Pos(), "subqueries are not supported in ON CONFLICT DO UPDATE")
 		}
-		y, err := lo.LowerExpr(x, cols)
-		if err != nil {
-			return nil, err
-		}
-		ok, dynamic := optimize.CanPushDown(y)
-		if !ok {
-			return nil, b.unsupportedError(oc.Pos(), "%s of ON CONFLICT DO UPDATE uses a function that is not supported in that clause", what)
-		}
-		n.Dynamic = n.Dynamic || dynamic
-		return y, nil
+		return lo.LowerExpr(x, cols)
 	}
 	k := n.Conflict
 	k.Columns = m.IDs
@@ -93,7 +93,7 @@ func (b *binder) bindOnConflict(n *physical.Insert, ins *insertion, s *scope) er
 		if c.IsKey(a.col.ID) {
 			return b.unsupportedError(a.offset, "ON CONFLICT DO UPDATE cannot change the primary key column \"%s\"", a.col.Name)
 		}
-		x, err := place(a.x, "SET")
+		x, err := place(a.x)
 		if err != nil {
 			return err
 		}
@@ -105,20 +105,41 @@ func (b *binder) bindOnConflict(n *physical.Insert, ins *insertion, s *scope) er
 		if err != nil {
 			return err
 		}
-		if k.Where, err = place(w, "WHERE"); err != nil {
+		if k.Where, err = place(w); err != nil {
 			return err
 		}
 	}
-	values := map[uint32]expr.Expr{}
-	for _, a := range k.Set {
-		values[a.Column] = a.Value
-	}
-	if err := b.assignGeneratedColumns(c, m.IDs, values, &k.Set); err != nil {
+	return nil
+}
+
+// placeConflictUpdate decides whether the shards or the gateway compute the rows of ON CONFLICT DO
+// UPDATE. For the shards, it adds the generated columns and the checks to n.Conflict.
+func (b *binder) placeConflictUpdate(n *physical.Insert, q *ast.Insert, triggers *trigger.Set) (err error) {
+	c, k := n.Maker.Coll, n.Conflict
+	if k.Checks, err = b.rowChecks(c, k.Columns); err != nil {
 		return err
 	}
-	k.Checks, err = b.rowChecks(c, m.IDs)
-	n.Dynamic = n.Dynamic || slices.ContainsFunc(k.Checks, isDynamic)
-	return err
+	pushable := checksArePushable(k.Checks)
+	n.Dynamic = slices.ContainsFunc(k.Checks, isDynamic)
+	push := func(x expr.Expr) {
+		ok, dynamic := optimize.CanPushDown(x)
+		pushable, n.Dynamic = pushable && ok, n.Dynamic || dynamic
+	}
+	values, assignsKey := map[uint32]expr.Expr{}, false
+	for _, a := range k.Set {
+		push(a.Value)
+		values[a.Column], assignsKey = a.Value, assignsKey || c.IsKey(a.Column)
+	}
+	if k.Where != nil {
+		push(k.Where)
+	}
+	switch {
+	case pushable && !assignsKey && !n.RowByRow && !triggers.NeedsRows():
+		return b.assignGeneratedColumns(c, k.Columns, values, &k.Set)
+	case c.Engine.Lacks(catalog.Updates):
+		return b.unsupportedError(q.OnConflict.Pos(), "ON CONFLICT DO UPDATE uses a function that is not supported in that clause on %s collections", c.Engine.Noun())
+	}
+	return b.planGatewayUpsert(n, triggers)
 }
 
 // findArbiters finds the arbiter constraints of ON CONFLICT: those on the listed columns, the one with
@@ -191,7 +212,7 @@ func (b *binder) findArbiters(n *physical.Insert, q *ast.Insert, c *catalog.Coll
 		}
 	}
 	if !n.KeyArbiter && len(n.Arbiters) == 0 {
-		return b.errorf(-1, dberr.InvalidColumnReference, "there is no unique or exclusion constraint matching the ON CONFLICT specification")
+		return errNoArbiter
 	}
 	return nil
 }
@@ -288,4 +309,10 @@ func isDynamic(k plan.RowCheck) (dynamic bool) {
 		_, dynamic = optimize.CanPushDown(k.Expr)
 	}
 	return dynamic
+}
+
+// checksArePushable reports whether shards can evaluate all checks, which they cannot if one calls a
+// user-defined function for each row.
+func checksArePushable(checks []plan.RowCheck) bool {
+	return !slices.ContainsFunc(checks, func(k plan.RowCheck) bool { return k.Expr != nil && expr.HasInvoke(k.Expr) })
 }

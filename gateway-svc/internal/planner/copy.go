@@ -41,7 +41,10 @@ func (b *binder) planCopy(p *physical.Prepared, q *ast.Copy) error {
 		_, err := b.findObject(q.Table)
 		return err
 	}
-	if c != nil && c.View != nil {
+	if c != nil && c.View != nil && !(q.From && hasInsteadOf(c, inserting)) {
+		if q.From && c.IsView() {
+			return b.errorf(-1, dberr.WrongObjectType, "cannot copy to view \"%s\"", c.Name).WithHint("To enable copying to a view, provide an INSTEAD OF INSERT trigger.")
+		}
 		if q.From {
 			return b.errorf(-1, dberr.WrongObjectType, "cannot copy to %s \"%s\"", c.Kind(), c.Name)
 		}
@@ -79,8 +82,10 @@ func (b *binder) planCopy(p *physical.Prepared, q *ast.Copy) error {
 	if e, ok := engines.Of(c).(engine.BatchCopier); ok {
 		p.CopyBatchBytes = e.CopyBatchBytes()
 	}
-	p.Root = engines.Of(c).PlanInsert(&physical.Insert{Input: src, Maker: m}, &p.Shape, -1)
-	return nil
+	n := &physical.Insert{Input: src, Maker: m}
+	err = b.prepareInsertTriggers(n)
+	p.Root = withStatementTriggers(engines.Of(c).PlanInsert(n, &p.Shape, -1), n.Triggers)
+	return err
 }
 
 // copyOut plans COPY table TO.

@@ -148,6 +148,11 @@ func (b *binder) alterAction(p *physical.Prepared, c *catalog.Collection, a *ast
 			}
 			return one(catalog.Action{DropIndex: ix.ID})
 		}
+		if c.ConstraintTriggerNamed(a.Name) != nil {
+			what := a.Name + " on table " + b.displayName(c.Schema, c.Name)
+			return nil, b.errorf(-1, dberr.DependentObjectsStillExist, "cannot drop constraint %s because trigger %[1]s requires it", what).
+				WithHint("You can drop trigger %s instead.", what)
+		}
 		if a.IfExists {
 			addNotice(p, dberr.SuccessfulCompletion, "constraint \"%s\" of relation \"%s\" does not exist, skipping", a.Name, c.Name)
 			return nil, nil
@@ -155,6 +160,8 @@ func (b *binder) alterAction(p *physical.Prepared, c *catalog.Collection, a *ast
 		return nil, b.errorf(-1, dberr.UndefinedObject, "constraint \"%s\" of relation \"%s\" does not exist", a.Name, c.Name)
 	case ast.EnableRowSecurity, ast.DisableRowSecurity, ast.ForceRowSecurity, ast.NoForceRowSecurity:
 		return one(rowSecurityAction(a.Kind))
+	case ast.EnableTrigger, ast.DisableTrigger, ast.EnableReplicaTrigger, ast.EnableAlwaysTrigger:
+		return setTriggerModes(p, c, a)
 	case ast.AlterConstraint:
 		return b.alterConstraint(c, a.Constraint)
 	case ast.OwnerTo:
@@ -258,6 +265,7 @@ func (b *binder) dropColumn(p *physical.Prepared, c *catalog.Collection, col *ca
 		b.addOwnedSequences(gone, c.ID, col.ID)
 		b.dropDefaults(p, gone)
 		b.dropViewsOf(p, c, col)
+		b.dropColumnTriggers(p, c, col.ID)
 		noticeCascades(p, b.dropPolicies(nil, func(p *catalog.Policy) bool { return p.Uses(c.ID, col.ID) }))
 		b.dropForeignKeys(p, func(r catalog.Reference) bool { return r.Key.Parent == c.ID && slices.Contains(r.Key.To, col.ID) })
 	}

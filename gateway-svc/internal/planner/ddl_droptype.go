@@ -201,6 +201,8 @@ func (b *binder) dropTypes(p *physical.Prepared, d *typeDrop) error {
 		}
 		switch {
 		case slices.Contains(d.views, u.Table.ID):
+		case u.Trigger != nil:
+			b.dropTriggers(nil, func(t *catalog.Trigger) bool { return t.ID == u.Trigger.ID })
 		case u.Policy != nil:
 			b.dropPolicies(nil, func(p *catalog.Policy) bool { return p.ID == u.Policy.ID })
 		case u.Type != nil && u.Check != nil:
@@ -222,6 +224,7 @@ func (b *binder) dropTypes(p *physical.Prepared, d *typeDrop) error {
 					actions = append(actions, catalog.Action{DropCheck: k.Check.Name})
 				}
 			}
+			b.dropColumnTriggers(p, u.Table, u.Column.ID)
 			actions, columns[u.Column] = append(actions, catalog.Action{DropColumn: u.Column.ID}), true
 		}
 		if actions != nil {

@@ -114,6 +114,11 @@ func (b *binder) removeExtensions(p *physical.Prepared, names []string, gone []c
 	}) {
 		lost, why = append(lost, what), append(why, what+" depends on a function of the extension")
 	}
+	for _, what := range b.dropTriggers(dropped, func(t *catalog.Trigger) bool {
+		return isExtensionFunction(expr.Lookup(expr.FuncID(t.Function)), names) || extensionCallIn(t.When, names) != nil
+	}) {
+		lost, why = append(lost, what), append(why, what+" depends on a function of the extension")
+	}
 	if len(why) > 0 && !cascade {
 		return b.dependentsError("extension", names, why)
 	}
@@ -192,15 +197,17 @@ func extensionCallIn(e *catalog.Expr, extensions []string) (found *expr.Overload
 		return nil
 	}
 	expr.Walk(x, func(x expr.Expr) bool {
-		if c, ok := x.(*expr.Call); ok {
-			f := expr.Lookup(c.Func)
-			if of := extension.Of(f.Name); of != nil && slices.Contains(extensions, of.Name) {
-				found = f
-			}
+		if c, ok := x.(*expr.Call); ok && isExtensionFunction(expr.Lookup(c.Func), extensions) {
+			found = expr.Lookup(c.Func)
 		}
 		return found == nil
 	})
 	return found
+}
+
+// isExtensionFunction reports whether f belongs to one of the extensions. f may be nil.
+func isExtensionFunction(f *expr.Overload, extensions []string) bool {
+	return f != nil && extension.Of(f.Name) != nil && slices.Contains(extensions, extension.Of(f.Name).Name)
 }
 
 // virtualSchemaOf returns the schema in which to look for a virtual table with the name n. A view

@@ -231,16 +231,21 @@ func (b *binder) removeRolesFromPolicies(roles []string, gone []catalog.ID) {
 	}
 }
 
-// changePolicies inserts policyChanges before the plan's other changes. Those then skip the version
-// check for the same tables, because the versions will have advanced.
+// changePolicies inserts policyChanges before the plan's other changes.
 func (b *binder) changePolicies(p *physical.Prepared) {
 	for _, c := range b.policyChanges {
-		for _, later := range p.Changes {
-			if x := later.AlterCollection; x != nil && x.ID == c.Table.ID {
-				x.Version = 0
-			}
-		}
-		first := &catalog.AlterCollection{ID: c.Table.ID, Version: c.Table.Version, Actions: []catalog.Action{c.action}}
-		p.Changes = slices.Insert(p.Changes, 0, &catalog.Change{AlterCollection: first})
+		alterFirst(p, c.Table, c.action)
 	}
+}
+
+// alterFirst inserts an action on a table before the plan's other changes. Those then skip the version
+// check for the same table, because the version will have advanced.
+func alterFirst(p *physical.Prepared, c *catalog.Collection, a catalog.Action) {
+	for _, later := range p.Changes {
+		if x := later.AlterCollection; x != nil && x.ID == c.ID {
+			x.Version = 0
+		}
+	}
+	first := &catalog.AlterCollection{ID: c.ID, Version: c.Version, Actions: []catalog.Action{a}}
+	p.Changes = slices.Insert(p.Changes, 0, &catalog.Change{AlterCollection: first})
 }

@@ -22,6 +22,9 @@ func (b *binder) planDelete(p *physical.Prepared, q *ast.Delete) error {
 	if err := b.secureWrite(w, catalog.DeletePrivilege, nil, q.Returning); err != nil {
 		return err
 	}
+	if err := b.prepareDeleteTriggers(w); err != nil {
+		return err
+	}
 	lo := b.opt.NewLowerer(p)
 	m, err := b.newRowMaker(w.coll, nil)
 	if err != nil {
@@ -33,14 +36,14 @@ func (b *binder) planDelete(p *physical.Prepared, q *ast.Delete) error {
 	if e, ok := engines.Of(w.coll).(engine.Selector); ok {
 		return planSelectorDelete(lo, p, e, w, q.Returning != nil)
 	}
-	if w.direct && w.in == logical.Rel(w.scan) {
+	if w.shardsFindRows() && !w.triggers.NeedsRows() {
 		l, err := lo.LowerScan(w.scan, nil)
 		if err != nil {
 			return err
 		}
 		if o := l.Open; o != nil && len(o.GatewayConds) == 0 {
 			n := &physical.BulkDelete{Coll: w.coll, Source: o.Read.Source, Access: o.Read.Access, Dynamic: o.Read.Dynamic}
-			p.Root = n
+			p.Root = withStatementTriggers(n, w.triggers)
 			p.Shape = physical.Shape{Writes: physical.One}
 			lo.Reads = 0
 			if q.Returning == nil {
@@ -59,11 +62,14 @@ func (b *binder) planDelete(p *physical.Prepared, q *ast.Delete) error {
 	if err != nil {
 		return err
 	}
-	key := w.scan.Key()
+	key := w.rowKey()
 	cols := append([]logical.Column(nil), key...)
 	n := &physical.DeleteKeys{Coll: w.coll, KeyTypes: logical.TypesOf(key)}
+	if b.goesRowByRow(w.coll, w.triggers) {
+		n.RowByRow, n.Triggers, n.Visible, cols = true, w.triggers, len(w.scan.Out), append(cols, w.scan.Out...)
+	}
 	top := &logical.Project{Input: in}
-	if q.Returning != nil {
+	if first := len(cols); q.Returning != nil {
 		for i := range m.Columns {
 			for _, c := range w.scan.Out {
 				if c.Attr == m.IDs[i] {
@@ -72,7 +78,7 @@ func (b *binder) planDelete(p *physical.Prepared, q *ast.Delete) error {
 			}
 		}
 		cols = append(cols, extra...)
-		n.Out = logical.TypesOf(cols[len(key):])
+		n.Out = logical.TypesOf(cols[first:])
 	}
 	for _, c := range cols {
 		top.Exprs = append(top.Exprs, c.Ref())
@@ -81,7 +87,7 @@ func (b *binder) planDelete(p *physical.Prepared, q *ast.Delete) error {
 	if n.Input, err = lo.LowerRoot(top); err != nil {
 		return err
 	}
-	p.Root = engines.Of(w.coll).PlanDeleteKeys(n)
+	p.Root = withStatementTriggers(engines.Of(w.coll).PlanDeleteKeys(n), w.triggers)
 	p.Shape = physical.Shape{Reads: requestCount(lo.Reads), Writes: physical.One, Locks: true}
 	if q.Returning == nil {
 		return nil
@@ -90,7 +96,7 @@ func (b *binder) planDelete(p *physical.Prepared, q *ast.Delete) error {
 }
 
 // planTruncate plans TRUNCATE. In autocommit mode, new empty collections replace the old ones. In a
-// transaction that may be rolled back, the rows are deleted instead.
+// transaction that may be rolled back, or with triggers, the rows are deleted instead.
 func (b *binder) planTruncate(p *physical.Prepared, q *ast.Truncate) error {
 	p.Command = "TRUNCATE TABLE"
 	n := &physical.Truncate{}
@@ -111,10 +117,15 @@ func (b *binder) planTruncate(p *physical.Prepared, q *ast.Truncate) error {
 	if err := b.mayTruncate(n, q.RestartIdentity); err != nil {
 		return err
 	}
-	if b.Autocommit {
+	if err := b.prepareTruncateTriggers(n); err != nil {
+		return err
+	}
+	if b.Autocommit && n.Triggers == nil {
 		empty := &catalog.EmptyCollections{Restart: q.RestartIdentity}
 		for _, c := range n.Colls {
-			empty.IDs = append(empty.IDs, c.ID)
+			if empty.IDs = append(empty.IDs, c.ID); c.TriggerEvents()&catalog.TruncateEvent == 0 {
+				empty.Untriggered = append(empty.Untriggered, c.ID)
+			}
 		}
 		p.Changes = []*catalog.Change{{EmptyCollections: empty}}
 		return nil

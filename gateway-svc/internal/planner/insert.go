@@ -33,7 +33,7 @@ func (b *binder) planInsert(p *physical.Prepared, q *ast.Insert) error {
 	if err != nil {
 		return err
 	}
-	if b.viewChains[c] != nil && (q.Upsert || q.Documents != nil) {
+	if (b.viewChains[c] != nil || c.IsView()) && (q.Upsert || q.Documents != nil) {
 		return b.unsupportedError(-1, "UPSERT and INSERT of documents are not supported on views")
 	}
 	returning := b.viewChains[c].returningList(q.Returning)
@@ -71,6 +71,13 @@ func (b *binder) planInsert(p *physical.Prepared, q *ast.Insert) error {
 			return err
 		}
 	}
+	if err := b.prepareInsertTriggers(n); err != nil {
+		return err
+	}
+	updateTriggers, err := b.prepareUpsert(n, q)
+	if err != nil {
+		return err
+	}
 	lo := b.opt.NewLowerer(p)
 	if n.Input, err = lo.LowerRoot(ins.in); err != nil {
 		return err
@@ -78,10 +85,13 @@ func (b *binder) planInsert(p *physical.Prepared, q *ast.Insert) error {
 	p.Command, p.Counted = "INSERT", true
 	p.Shape = physical.Shape{Reads: requestCount(lo.Reads), Writes: physical.Many, Locks: b.lockedReads}
 	rows := countRows(ins.in)
-	if rows >= 0 && rows <= maxRowsInOneWrite && len(n.Arbiters) == 0 {
+	if rows >= 0 && rows <= maxRowsInOneWrite && len(n.Arbiters) == 0 && !n.RowByRow {
 		p.Shape.Writes = physical.One
 	}
-	p.Root = engines.Of(c).PlanInsert(n, &p.Shape, rows)
+	if n.Update != nil {
+		p.Shape = partsShape // The gateway locks and reads conflicting rows between its writes.
+	}
+	p.Root = withStatementTriggers(engines.Of(c).PlanInsert(n, &p.Shape, rows), n.Triggers, updateTriggers)
 	if err := b.secureInsert(lo, n, ins, s.ctes); err != nil || returning == nil {
 		return err
 	}

@@ -5,7 +5,9 @@ import (
 
 	"nodedb.internal/gateway-svc/internal/physical"
 	"nodedb.internal/gateway-svc/internal/planner/logical"
+	"nodedb.internal/gateway-svc/internal/planner/optimize"
 	"nodedb.internal/gateway-svc/internal/sql/ast"
+	"nodedb.internal/gateway-svc/internal/trigger"
 	"nodedb.internal/services/base/dberr"
 	"nodedb.internal/services/schema/catalog"
 	"nodedb.internal/services/schema/plan"
@@ -22,6 +24,10 @@ type mergeState struct {
 	on      expr.Expr
 	cols    []logical.Column // the columns of the target and the source
 	secured *tablePolicies
+	// assigned lists the columns that any UPDATE action sets, and fired holds the triggers of each kind
+	// of action.
+	assigned []uint32
+	fired    map[ast.MergeAction]*trigger.Set
 }
 
 // planMerge plans MERGE. The plan joins the source with the target, locks the matched target rows,
@@ -51,6 +57,10 @@ func (b *binder) planMerge(p *physical.Prepared, q *ast.Merge) error {
 	if _, err := b.opt.NewLowerer(p).LowerCTE(&logical.CTERead{CTE: kept}, nil); err != nil {
 		return err
 	}
+	for i := range q.Whens {
+		m.assigned = append(m.assigned, b.assignedColumns(m.coll, q.Whens[i].Set)...)
+	}
+	m.fired = map[ast.MergeAction]*trigger.Set{}
 	byAction := map[ast.MergeAction][]int{}
 	for i := range q.Whens {
 		when := &q.Whens[i]
@@ -75,7 +85,8 @@ func (b *binder) planMerge(p *physical.Prepared, q *ast.Merge) error {
 	}
 	// Delete and update before inserting, so that keys are freed before they are reused.
 	order := slices.Concat([]int{kept.Number}, byAction[ast.MergeDelete], byAction[ast.MergeUpdate], byAction[ast.MergeInsert])
-	p.Command, p.Counted, p.Root, p.Shape = "MERGE", true, &physical.Parts{Before: order}, partsShape
+	p.Command, p.Counted, p.Shape = "MERGE", true, partsShape
+	p.Root = withStatementTriggers(&physical.Parts{Before: order}, m.fired[ast.MergeInsert], m.fired[ast.MergeUpdate], m.fired[ast.MergeDelete])
 	return nil
 }
 
@@ -171,13 +182,7 @@ func (b *binder) mergeAction(p *physical.Prepared, m *mergeState, when *ast.Merg
 	switch when.Action {
 	case ast.MergeDelete:
 		b.needToWrite(m.coll, catalog.DeletePrivilege, nil)
-		keys := &logical.Project{Input: m.in}
-		for _, c := range m.scan.Key() {
-			keys.PassThrough(c)
-		}
-		in, err := lo.LowerRoot(keys)
-		p.Root = &physical.DeleteKeys{Input: in, Coll: m.coll, KeyTypes: logical.TypesOf(keys.Out)}
-		return err
+		return b.mergeDelete(p, lo, m)
 	case ast.MergeUpdate:
 		m.s.clause = clauseUpdate
 		set, err := b.bindAssignments(m.s, m.coll, when.Set, m.item)
@@ -185,6 +190,10 @@ func (b *binder) mergeAction(p *physical.Prepared, m *mergeState, when *ast.Merg
 			return err
 		}
 		b.needToAssign(m.coll, when.Set)
+		if set, err = b.prepareUpdateTriggers(m.writeState, set, m.assigned); err != nil {
+			return err
+		}
+		m.fired[when.Action] = m.triggers
 		return b.planRewrite(p, lo, m.writeState, set, nil)
 	}
 	ins := &insertion{stmt: &ast.Insert{Columns: when.Columns, Overriding: when.Overriding}, coll: m.coll, input: map[uint32]int{}, in: m.in}
@@ -204,7 +213,30 @@ func (b *binder) mergeAction(p *physical.Prepared, m *mergeState, when *ast.Merg
 	if err != nil {
 		return err
 	}
-	in, err := lo.LowerRoot(ins.in)
-	p.Root = &physical.Insert{Input: in, Maker: maker}
+	n := &physical.Insert{Maker: maker}
+	if err := b.prepareInsertTriggers(n); err != nil {
+		return err
+	}
+	p.Root, m.fired[when.Action] = n, n.Triggers
+	n.Input, err = lo.LowerRoot(ins.in)
+	return err
+}
+
+// mergeDelete is mergeAction for DELETE.
+func (b *binder) mergeDelete(p *physical.Prepared, lo *optimize.Lowerer, m *mergeState) (err error) {
+	if err := b.prepareDeleteTriggers(m.writeState); err != nil {
+		return err
+	}
+	cols := m.scan.Key()
+	n := &physical.DeleteKeys{Coll: m.coll, KeyTypes: logical.TypesOf(cols)}
+	if b.goesRowByRow(m.coll, m.triggers) {
+		n.RowByRow, n.Triggers, n.Visible, cols = true, m.triggers, len(m.scan.Out), slices.Concat(cols, m.scan.Out)
+	}
+	rows := &logical.Project{Input: m.in}
+	for _, c := range cols {
+		rows.Exprs, rows.Out = append(rows.Exprs, c.Ref()), append(rows.Out, b.opt.NewColumn(c.Name, c.Type))
+	}
+	p.Root, m.fired[ast.MergeDelete] = n, m.triggers
+	n.Input, err = lo.LowerRoot(rows)
 	return err
 }

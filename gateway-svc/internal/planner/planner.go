@@ -66,6 +66,8 @@ type Context struct {
 	LookupKeys int
 	// NoRowSecurity makes a statement fail if row policies would apply to it.
 	NoRowSecurity bool
+	// Replica is set if session_replication_role is replica, which selects other triggers.
+	Replica bool
 	// Estimates makes the planner fill in Prepared.Estimates, which it always does for EXPLAIN.
 	Estimates bool
 	// Meter accounts for the memory that planning uses, and stops planning when the statement is
@@ -112,7 +114,9 @@ func (b *binder) finishPlan(p *physical.Prepared) (*physical.Prepared, error) {
 	p.Params, p.Tables, p.Names, p.NoParams, p.ReadAt = b.params, b.tables, b.names, b.noParams, b.ReadAt
 	p.ReadsSessionObjects, p.Modes = b.showsKept, b.modes
 	p.Once, p.Security = b.callsOnce, b.security
+	p.Shape.Nests, p.Cascades = p.Shape.Nests || b.firesTriggers, b.cascades
 	b.changePolicies(p)
+	b.insertTriggerDrops(p)
 	if err := b.checkEngineRules(p.Changes); err != nil {
 		return nil, err
 	}

@@ -205,7 +205,9 @@ func (b *binder) secureInsert(lo *optimize.Lowerer, n *physical.Insert, ins *ins
 	return err
 }
 
-func updatesOnConflict(n *physical.Insert) bool { return n.Conflict != nil && len(n.Conflict.Set) > 0 }
+func updatesOnConflict(n *physical.Insert) bool {
+	return n.Update != nil || n.Conflict != nil && len(n.Conflict.Set) > 0
+}
 
 // overwriteByConflict turns an UPSERT into ON CONFLICT DO UPDATE, which can check the existing row.
 // It leaves the UPSERT unchanged if no row can be modified, because all columns are in the primary
@@ -242,7 +244,7 @@ func (b *binder) secureConflict(lo *optimize.Lowerer, n *physical.Insert, old, c
 		return err
 	}
 	k, where, check := n.Conflict, forShards(lo, old), forShards(lo, changed)
-	if where == nil || check == nil {
+	if where == nil || check == nil || n.Update != nil {
 		if err := engines.Of(n.Maker.Coll).CheckUse(n.Maker.Coll, engine.ConflictCheckAtGateway); err != nil {
 			return err
 		}
@@ -250,6 +252,9 @@ func (b *binder) secureConflict(lo *optimize.Lowerer, n *physical.Insert, old, c
 		n.Replaced, n.Replacing = new(exec.Compiled), new(exec.Compiled)
 		if *n.Replaced, err = exec.Compile(old); err == nil {
 			*n.Replacing, err = exec.Compile(changed)
+		}
+		if n.Update != nil {
+			n.Update.Maker.Policy = n.Replacing
 		}
 		return err
 	}

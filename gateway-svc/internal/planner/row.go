@@ -155,6 +155,12 @@ func (b *binder) storedDefault(s *catalog.Expr) (expr.Expr, error) {
 		return nil, err
 	}
 	b.needCalls(e)
+	b.noteOnceCalls(e)
+	return e, nil
+}
+
+// noteOnceCalls sets callsOnce if a stored expression calls a function that is marked Once.
+func (b *binder) noteOnceCalls(e expr.Expr) {
 	expr.Walk(e, func(x expr.Expr) bool {
 		if c, ok := x.(*expr.Call); ok {
 			f := expr.Lookup(c.Func)
@@ -162,5 +168,4 @@ func (b *binder) storedDefault(s *catalog.Expr) (expr.Expr, error) {
 		}
 		return true
 	})
-	return e, nil
 }

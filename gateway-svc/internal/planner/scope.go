@@ -81,6 +81,7 @@ const (
 	clauseExecute
 	clauseMergeWhen
 	clausePolicy
+	clauseTriggerWhen
 )
 
 // clauseNames holds PostgreSQL's names for the clauses, as in "aggregate functions are not allowed
@@ -94,6 +95,7 @@ var clauseNames = [...]string{
 	clauseIndexPredicate: "index predicates", clauseGenerated: "column generation expressions",
 	clauseFilter: "FILTER", clauseFunctionFrom: "functions in FROM",
 	clauseExecute: "EXECUTE parameters", clauseMergeWhen: "MERGE WHEN conditions", clausePolicy: "policy expressions",
+	clauseTriggerWhen: "trigger WHEN conditions",
 }
 
 // scopeItem is an item of FROM.
@@ -120,6 +122,8 @@ type scopeItem struct {
 	// doc is the document column of a schemaless collection. Names that do not match a column refer
 	// to its fields.
 	doc *scopeCol
+	// whole, if not nil, is the column that stands for the whole row, whatever columns the row will have.
+	whole *scopeCol
 }
 
 // scopeCol is a column of an item.

@@ -8,6 +8,7 @@ import (
 	"nodedb.internal/gateway-svc/internal/planner/logical"
 	"nodedb.internal/gateway-svc/internal/planner/optimize"
 	"nodedb.internal/gateway-svc/internal/sql/ast"
+	"nodedb.internal/gateway-svc/internal/trigger"
 	"nodedb.internal/services/schema/catalog"
 	"nodedb.internal/services/schema/plan"
 	"nodedb.internal/services/sql/expr"
@@ -28,7 +29,22 @@ type writeState struct {
 	where         expr.Expr // may be nil
 	// check is evaluated over the columns of scan, and raises an error for a new row that the row
 	// policies reject. It is nil if no policy applies.
-	check expr.Expr
+	check    expr.Expr
+	triggers *trigger.Set // nil if the write fires none
+}
+
+// shardsFindRows reports whether the target rows are a plain scan that shards may lock or write as they
+// read it. They may not after a BEFORE STATEMENT trigger, because they would see the rows that it wrote.
+func (w *writeState) shardsFindRows() bool {
+	return w.direct && w.in == logical.Rel(w.scan) && !w.triggers.HasBeforeStatement()
+}
+
+// rowKey returns the columns that identify a target row. The rows of a view have none.
+func (w *writeState) rowKey() []logical.Column {
+	if w.coll.IsView() {
+		return nil
+	}
+	return w.scan.Key()
 }
 
 // bindWriteTarget binds the target table of a write, the tables that it is joined with, and the WHERE
@@ -44,7 +60,13 @@ func (b *binder) bindWriteTarget(v verb, w *ast.With, t *ast.Table, from []ast.T
 		return nil, err
 	}
 	out := &writeState{coll: c, s: s, direct: len(from) == 0 && (b.parts == nil || c.Engine.Lacks(catalog.RowLocks))}
-	out.scan = b.newScan(c)
+	var r logical.Rel
+	if !c.IsView() {
+		out.scan = b.newScan(c)
+		r = out.scan
+	} else if r, out.scan, err = b.readViewTarget(c); err != nil {
+		return nil, err
+	}
 	out.item = itemOf(t.Name.Name, c.Schema, out.scan.Out)
 	out.item.table = t.Name.Name
 	if c.HiddenKey {
@@ -64,7 +86,6 @@ func (b *binder) bindWriteTarget(v verb, w *ast.With, t *ast.Table, from []ast.T
 	if err := b.applyAlias(out.item, &t.Alias, t.Name.Name); err != nil {
 		return nil, err
 	}
-	var r logical.Rel = out.scan
 	for i, cond := range shown {
 		conds, err := b.guardByBarriers(c, row, i, cond)
 		if err != nil {
@@ -109,7 +130,7 @@ func (b *binder) planUpdate(p *physical.Prepared, q *ast.Update) error {
 	if err != nil {
 		return err
 	}
-	if !optimize.IsLockable(w.coll) {
+	if !w.coll.IsView() && !optimize.IsLockable(w.coll) {
 		return b.unsupportedError(-1, "UPDATE of %s collections is not supported; use UPSERT", w.coll.Engine.Noun())
 	}
 	w.s.clause = clauseUpdate
@@ -120,6 +141,9 @@ func (b *binder) planUpdate(p *physical.Prepared, q *ast.Update) error {
 	p.Command, p.Counted = "UPDATE", true
 	b.needToAssign(w.coll, q.Set)
 	if err := b.secureWrite(w, catalog.UpdatePrivilege, set, q.Returning); err != nil {
+		return err
+	}
+	if set, err = b.prepareUpdateTriggers(w, set, b.assignedColumns(w.coll, q.Set)); err != nil {
 		return err
 	}
 	lo := b.opt.NewLowerer(p)
@@ -133,7 +157,7 @@ func (b *binder) planUpdate(p *physical.Prepared, q *ast.Update) error {
 
 // planBulkUpdate plans an update that shards execute by themselves. It returns false if they cannot.
 func (b *binder) planBulkUpdate(p *physical.Prepared, lo *optimize.Lowerer, w *writeState, set []assignment, returning []ast.Target) (bool, error) {
-	if !w.direct || w.coll.Engine.Lacks(catalog.Updates) || w.in != logical.Rel(w.scan) || w.check != nil && optimize.IsGatewayOnly(w.check) {
+	if !w.shardsFindRows() || w.triggers.NeedsRows() || w.coll.Engine.Lacks(catalog.Updates) || w.check != nil && optimize.IsGatewayOnly(w.check) {
 		return false, nil
 	}
 	for _, a := range set {
@@ -194,8 +218,12 @@ func (b *binder) planBulkUpdate(p *physical.Prepared, lo *optimize.Lowerer, w *w
 	if n.Update.Checks, err = b.rowChecks(w.coll, n.Update.Source.Columns); err != nil {
 		return false, err
 	}
+	if !checksArePushable(n.Update.Checks) {
+		lo.Reads = 0
+		return false, nil
+	}
 	n.Dynamic = n.Dynamic || slices.ContainsFunc(n.Update.Checks, isDynamic)
-	p.Root = n
+	p.Root = withStatementTriggers(n, w.triggers)
 	p.Shape = physical.Shape{Writes: physical.One}
 	lo.Reads = 0
 	if returning == nil {
@@ -209,12 +237,12 @@ func (b *binder) planBulkUpdate(p *physical.Prepared, lo *optimize.Lowerer, w *w
 // lockTargetRows returns the target rows, with the rows that they are joined with, and locks the target
 // rows. If shards can evaluate all conditions by themselves, they lock each row as they read it.
 func (b *binder) lockTargetRows(lo *optimize.Lowerer, w *writeState, mode plan.LockMode) (logical.Rel, error) {
-	if w.alreadyLocked {
+	if w.alreadyLocked || w.coll.IsView() {
 		return w.in, nil
 	}
 	reads := lo.Reads
 	defer func() { lo.Reads = reads }()
-	if w.direct && w.in == logical.Rel(w.scan) {
+	if w.shardsFindRows() {
 		l, err := lo.LowerScan(w.scan, nil)
 		if err != nil {
 			return nil, err
@@ -238,7 +266,7 @@ func (b *binder) planRewrite(p *physical.Prepared, lo *optimize.Lowerer, w *writ
 	if err != nil {
 		return err
 	}
-	key := w.scan.Key()
+	key := w.rowKey()
 	var extra []logical.Column // the columns of FROM that RETURNING may refer to
 	if returning != nil {
 		extra = b.fromColumns(w.s.items[1:])
@@ -275,20 +303,25 @@ func (b *binder) planRewrite(p *physical.Prepared, lo *optimize.Lowerer, w *writ
 		input[c.Attr] = len(top.Out) - len(key)
 		add(c, x)
 	}
-	for _, c := range extra {
-		add(c, c.Ref())
-	}
-	n := &physical.Rewrite{KeyTypes: logical.TypesOf(key), Returning: returning != nil, Extra: logical.TypesOf(extra)}
 	m, err := b.newRowMaker(w.coll, input)
 	if err != nil {
 		return err
 	}
-	n.Maker = m
+	n := &physical.Rewrite{Maker: m, KeyTypes: logical.TypesOf(key), Returning: returning != nil, Extra: logical.TypesOf(extra)}
+	n.RowByRow, n.Triggers = b.goesRowByRow(w.coll, w.triggers), w.triggers
+	for i := 0; n.RowByRow && i < len(w.scan.Out); i++ {
+		add(w.scan.Out[i], w.scan.Out[i].Ref())
+	}
+	for _, c := range extra {
+		add(c, c.Ref())
+	}
 	if n.Input, err = lo.LowerRoot(top); err != nil {
 		return err
 	}
 	p.Shape = physical.Shape{Reads: requestCount(lo.Reads), Writes: physical.Many, Locks: true, Moves: true}
-	p.Root = engines.Of(w.coll).PlanUpdate(n, &p.Shape, partial)
+	if p.Root = engines.Of(w.coll).PlanUpdate(n, &p.Shape, partial); !w.alreadyLocked { // MERGE fires its statement triggers itself.
+		p.Root = withStatementTriggers(p.Root, w.triggers)
+	}
 	if m.Policy, err = compileRowCheck(lo, m, w.check, w.scan.Out); err != nil || returning == nil {
 		return err
 	}

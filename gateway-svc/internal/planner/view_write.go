@@ -38,6 +38,12 @@ const (
 	deleting  verb = "delete from"
 )
 
+var insteadOfHints = map[verb]string{
+	inserting: "To enable inserting into the view, provide an INSTEAD OF INSERT trigger.",
+	updating:  "To enable updating the view, provide an INSTEAD OF UPDATE trigger.",
+	deleting:  "To enable deleting from the view, provide an INSTEAD OF DELETE trigger.",
+}
+
 const noColumnsToWrite = "Views that have no updatable columns are not automatically updatable."
 
 // whyNotUpdatable returns the reason why the view that is being defined is not automatically
@@ -73,23 +79,24 @@ func (b *binder) whyNotUpdatable(s *scope, q *ast.Select) string {
 }
 
 // resolveWriteTarget resolves the target of a write. For a view, it returns a private copy of the base
-// table's descriptor, under which b.viewChains records the chain of views.
+// table's descriptor, under which b.viewChains records the chain of views. A view with an INSTEAD OF
+// trigger for the write ends the chain, and takes the place of the table.
 func (b *binder) resolveWriteTarget(n *ast.Name, v verb) (*catalog.Collection, error) {
 	c, err := b.findRelation(n)
 	if err != nil {
 		return nil, err
 	}
-	if !c.IsView() {
-		return c, b.checkWritable(c)
+	if !c.IsView() || hasInsteadOf(c, v) {
+		return c, b.checkWriteTarget(c)
 	}
 	t, cascaded := &viewChain{verb: v, uses: []*logical.RelationUse{b.newRelationUse(c)}}, false
-	for c.IsView() {
+	for c.IsView() && !hasInsteadOf(c, v) {
 		why := c.View.Fixed
 		if why == "" && v != deleting && cmp.Or(c.View.Base...) == 0 {
 			why = noColumnsToWrite
 		}
 		if why != "" {
-			return nil, b.errorf(-1, dberr.ObjectNotInPrerequisiteState, "cannot %s view \"%s\"", v, c.Name).WithDetail("%s", why)
+			return nil, b.errorf(-1, dberr.ObjectNotInPrerequisiteState, "cannot %s view \"%s\"", v, c.Name).WithDetail("%s", why).WithHint("%s", insteadOfHints[v])
 		}
 		check := viewdef.Option(c.View, "check_option")
 		cascaded = cascaded || check == "cascaded"
@@ -107,7 +114,16 @@ func (b *binder) resolveWriteTarget(n *ast.Name, v verb) (*catalog.Collection, e
 		b.viewChains = map[*catalog.Collection]*viewChain{}
 	}
 	b.viewChains[table] = t
-	return table, b.checkWritable(c)
+	return table, b.checkWriteTarget(c)
+}
+
+// checkWriteTarget is checkWritable for a table, or for a view with an INSTEAD OF trigger.
+func (b *binder) checkWriteTarget(c *catalog.Collection) error {
+	if !c.IsView() {
+		return b.checkWritable(c)
+	}
+	b.lockTable(c, lock.RowExclusive)
+	return nil
 }
 
 // buildTables sets t.visible, and returns a copy of the base table c with the column defaults of

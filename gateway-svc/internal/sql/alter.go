@@ -51,13 +51,15 @@ func (p *parser) parseAlter() ast.Stmt {
 			return s
 		}
 		return p.skipUnsupported(at, "ALTER "+string(t))
+	case kwTrigger:
+		return p.alterTrigger(at)
 	case kwPolicy:
 		return p.alterPolicy(at)
 	case kwType, kwDomain:
 		return p.alterUserType(at)
 	case kwDefault:
 		return p.alterDefaults(at)
-	case kwFunction, kwProcedure, kwRoutine, kwAggregate, kwTrigger, kwRule, kwLanguage, kwProcedural, kwExtension,
+	case kwFunction, kwProcedure, kwRoutine, kwAggregate, kwRule, kwLanguage, kwProcedural, kwExtension,
 		kwOperator, kwConversion, kwCollation, kwTablespace, kwServer, kwPublication,
 		kwSubscription, kwStatistics, kwText, kwAccess, kwEvent, kwLarge, kwSystem:
 	default:
@@ -155,7 +157,7 @@ func (p *parser) alterAction(t ast.ObjectType) ast.AlterAction {
 		a.Kind, a.Options = ast.ResetOptions, p.relOptions()
 	case kwEnable, kwDisable, kwForce, kwNo, kwCluster, kwInherit, kwAttach, kwDetach, kwReplica, kwOf, kwNot,
 		kwDepends, kwOptions:
-		if !p.rowSecurity(&a) {
+		if !p.rowSecurity(&a) && !p.parseTriggerMode(&a) {
 			p.alterOther(&a)
 		}
 	default:

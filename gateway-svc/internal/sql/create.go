@@ -65,9 +65,11 @@ func (p *parser) parseCreate() ast.Stmt {
 	case kwGroup:
 		p.next()
 		return p.createRole(at, "GROUP")
-	case kwFunction, kwProcedure, kwAggregate, kwTrigger, kwConstraint, kwRule, kwLanguage, kwTrusted, kwProcedural,
+	case kwFunction, kwProcedure, kwAggregate, kwRule, kwLanguage, kwTrusted, kwProcedural,
 		kwTransform:
 		return p.createReplaceable(at)
+	case kwTrigger, kwConstraint:
+		return p.createTrigger(at, false)
 	case kwExtension:
 		return p.installExtension(at)
 	case kwDomain:
@@ -107,8 +109,11 @@ func (p *parser) createReplaceable(at ast.At) ast.Stmt {
 	switch p.k {
 	case kwView, kwRecursive:
 		return p.createView(at, persistence, true)
-	case kwFunction, kwProcedure, kwTrigger, kwAggregate, kwRule, kwLanguage, kwTrusted, kwProcedural, kwTransform,
-		kwConstraint:
+	case kwTrigger, kwConstraint:
+		if persistence == ast.Permanent {
+			return p.createTrigger(at, true)
+		}
+	case kwFunction, kwProcedure, kwAggregate, kwRule, kwLanguage, kwTrusted, kwProcedural, kwTransform:
 		if persistence == ast.Permanent {
 			return p.unsupportedBody(at, "CREATE "+p.objectWords())
 		}
@@ -127,8 +132,6 @@ func (p *parser) objectWords() string {
 		return "ACCESS METHOD"
 	case kwEvent:
 		return "EVENT TRIGGER"
-	case kwConstraint:
-		return "TRIGGER"
 	case kwTrusted, kwProcedural:
 		return "LANGUAGE"
 	case kwDefault:

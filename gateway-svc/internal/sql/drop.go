@@ -25,6 +25,8 @@ func (p *parser) parseDrop() ast.Stmt {
 		p.next()
 		p.next()
 		s.Type = "FOREIGN TABLE"
+	case kwTrigger:
+		return p.dropTrigger(at)
 	case kwPolicy:
 		return p.dropPolicy(at)
 	case kwUser, kwRole, kwGroup:
@@ -37,7 +39,7 @@ func (p *parser) parseDrop() ast.Stmt {
 		return r
 	case kwOwned:
 		return p.dropOwned(at)
-	case kwFunction, kwProcedure, kwRoutine, kwAggregate, kwTrigger, kwRule, kwLanguage, kwProcedural, kwCast,
+	case kwFunction, kwProcedure, kwRoutine, kwAggregate, kwRule, kwLanguage, kwProcedural, kwCast,
 		kwOperator, kwDatabase, kwTablespace, kwServer, kwPublication, kwSubscription, kwText, kwAccess,
 		kwEvent, kwTransform:
 		return p.skipUnsupported(at, "DROP "+p.objectWords())

@@ -5,7 +5,7 @@ import (
 	"nodedb.internal/services/base/dberr"
 )
 
-// policyName reads name ON table.
+// policyName reads name ON table, which names a policy or a trigger.
 func (p *parser) policyName() (string, ast.Name) {
 	name := p.colID()
 	p.expect(kwOn)

@@ -25,6 +25,16 @@ var builtins = map[catalog.ID]func(*expr.Ctx, *fn.TriggerData) ([]value.Value, e
 	modDateTimeOID:              modDateTime,
 }
 
+// BuiltinNamed returns the OID of the built-in trigger function with that name, or 0 if there is none.
+func BuiltinNamed(name string) catalog.ID {
+	for oid := range builtins {
+		if expr.Lookup(expr.FuncID(oid)).Name == name {
+			return oid
+		}
+	}
+	return 0
+}
+
 // SameRow reports whether two rows of a table would be stored as the same bytes.
 func SameRow(a, b []value.Value) bool {
 	ids := []uint32{1}

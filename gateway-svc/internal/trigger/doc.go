@@ -1,4 +1,4 @@
-// Package trigger selects and fires the triggers of tables and views.
+// Package trigger defines, selects and fires the triggers of tables and views.
 //
 // The planner calls Select and NewSet for each kind of write that a statement does to a table. A Set
 // is immutable and is cached with the plan. Each execution has a Queue, through which the write nodes

@@ -120,6 +120,14 @@ func (j *Authorizer) indexDroppable(c *catalog.Collection, x *catalog.Index) boo
 	return j.collectionDroppable(c) || j.exprDroppable(x.Where) || slices.ContainsFunc(x.Parts, func(p catalog.IndexPart) bool { return j.exprDroppable(p.Expr) })
 }
 
+// triggerDroppable reports whether a trigger depends on a droppable function, type or column.
+func (j *Authorizer) triggerDroppable(c *catalog.Collection, t *catalog.Trigger) bool {
+	if f := expr.Lookup(expr.FuncID(t.Function)); f != nil && j.functionDroppable(f.Name) {
+		return true
+	}
+	return j.routineDroppable(t.Function) || j.exprDroppable(t.When) || j.columnDroppable(c, slices.Concat(t.UpdateOf, t.WhenColumns)...)
+}
+
 // isCascadedAction reports whether an action on another owner's collection is a consequence of a change that
 // the client may make to its own objects.
 func (j *Authorizer) isCascadedAction(c *catalog.Collection, a *catalog.Action) bool {
@@ -144,6 +152,9 @@ func (j *Authorizer) isCascadedAction(c *catalog.Collection, a *catalog.Action) 
 		return slices.ContainsFunc(c.Policies, func(p catalog.Policy) bool {
 			return p.ID == a.DropPolicy && slices.ContainsFunc(p.Conditions(), j.queryDroppable)
 		}) || j.usesDroppableType(c, func(u *usertype.Use) bool { return u.Policy != nil && u.Policy.ID == a.DropPolicy })
+	case a.DropTrigger != 0:
+		t := c.Trigger(a.DropTrigger)
+		return t != nil && j.triggerDroppable(c, t)
 	case a.AddCheck != nil:
 		return j.validatesOwnDomain(c, a.AddCheck)
 	}

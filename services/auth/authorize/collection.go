@@ -4,7 +4,9 @@ import (
 	"cmp"
 	"slices"
 
+	"nodedb.internal/services/auth/security"
 	"nodedb.internal/services/schema/catalog"
+	"nodedb.internal/services/schema/plan"
 	"nodedb.internal/services/sql/expr"
 )
 
@@ -111,7 +113,7 @@ func (j *Authorizer) alterCollection(c *catalog.Collection, actions []catalog.Ac
 		return others
 	}
 	for i := range actions {
-		if others != nil && !j.isCascadedAction(c, &actions[i]) {
+		if others != nil && actions[i].PutTrigger == nil && !j.isCascadedAction(c, &actions[i]) {
 			return others
 		}
 		if err := j.authorizeAction(c, &actions[i]); err != nil {
@@ -134,10 +136,22 @@ func (j *Authorizer) authorizeAction(c *catalog.Collection, a *catalog.Action) e
 		return cmp.Or(j.mayUse(catalog.Column{Type: a.SetType.Type, Domain: a.SetType.Domain}), j.mayFill(a.SetType.Using))
 	case a.AddForeignKey != nil:
 		return j.mayRefer(a.AddForeignKey)
+	case a.PutTrigger != nil:
+		return cmp.Or(j.RequireAny(catalog.TriggerPrivilege, c), j.mayExecuteTrigger(a.PutTrigger.Function))
 	case a.SetView != nil:
 		return j.mayUse(a.SetView.Added...)
 	}
 	return nil
+}
+
+// mayExecuteTrigger requires EXECUTE on the function of a new trigger. Firing the trigger requires no
+// privilege.
+func (j *Authorizer) mayExecuteTrigger(function catalog.ID) error {
+	n := plan.RequiredPrivilege{Privileges: catalog.ExecutePrivilege, Function: function}
+	if j.isSuperuser() || j.rights.FirstMissing(j.snap, j.role, []plan.RequiredPrivilege{n}) == nil {
+		return nil
+	}
+	return security.Refusal(j.snap, &n)
 }
 
 func (j *Authorizer) addColumn(c *catalog.Collection, col *catalog.Column) error {

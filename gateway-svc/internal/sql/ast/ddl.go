@@ -318,6 +318,10 @@ const (
 	AlterConstraint // Name, Constraint
 	ForceRowSecurity
 	NoForceRowSecurity
+	EnableTrigger        // Name, or Text for ALL and USER
+	DisableTrigger       // Name, or Text for ALL and USER
+	EnableReplicaTrigger // Name
+	EnableAlwaysTrigger  // Name
 )
 
 // AlterAction is one clause of ALTER TABLE.
