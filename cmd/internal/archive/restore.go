@@ -232,12 +232,12 @@ func sourcesFirst(tables []*Table) (all []*catalog.Collection) {
 	return all
 }
 
-// policyObjects returns the objects that restore the tables' policies. Until they are applied, row
+// policyObjects returns the objects that restore the tables' policies and triggers. Until they are applied, row
 // security hides all rows.
 func (l *loader) policyObjects() (all []backup.Object) {
 	for _, t := range l.m.Tables {
-		if c := t.Collection; len(c.Policies) > 0 {
-			all = append(all, backup.Object{Collection: &catalog.Collection{Schema: c.Schema, Name: c.Name, Policies: c.Policies}, Secure: true})
+		if c := t.Collection; len(c.Policies)+len(c.Triggers) > 0 {
+			all = append(all, backup.Object{Collection: &catalog.Collection{Schema: c.Schema, Name: c.Name, Policies: c.Policies, Triggers: c.Triggers}, Secure: true})
 		}
 	}
 	return all

@@ -33,7 +33,10 @@ func (x *execution) setConstraints(ctx context.Context, s *ast.SetConstraints) e
 	}
 	t := x.txn()
 	t.WaitAtMost(x.view.durationSetting("lock_timeout"))
-	return t.SetConstraints(ctx, keys, s.Deferred)
+	if err := t.SetConstraints(ctx, keys, s.Deferred); err != nil || s.Deferred {
+		return err
+	}
+	return x.fireDeferredTriggers(ctx, x.block, false)
 }
 
 // tablesWithConstraint returns the tables that have a constraint named n, from the first schema that
@@ -59,6 +62,9 @@ func deferrableConstraintID(c *catalog.Collection, name string) catalog.ID {
 	}
 	if x := c.IndexNamed(name); x != nil && x.Deferrable {
 		return x.ID
+	}
+	if t := c.TriggerNamed(name); t != nil && t.Deferrable {
+		return t.ConstraintID
 	}
 	return 0
 }

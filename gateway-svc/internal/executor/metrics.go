@@ -9,6 +9,7 @@ import (
 	"nodedb.internal/services/base/dberr"
 	"nodedb.internal/services/base/telemetry"
 	"nodedb.internal/services/rpc/rpcclient"
+	"nodedb.internal/services/schema/catalog"
 )
 
 // Metrics holds the Prometheus metrics of the Gateway.
@@ -16,6 +17,7 @@ type Metrics struct {
 	statements *prometheus.CounterVec
 	failures   *prometheus.CounterVec
 	seconds    prometheus.Histogram
+	triggers   *prometheus.CounterVec
 }
 
 // NewMetrics returns Metrics, registered with r unless that is nil.
@@ -27,13 +29,17 @@ func NewMetrics(r prometheus.Registerer) *Metrics {
 		failures: prometheus.NewCounterVec(prometheus.CounterOpts{
 			Namespace: "nodedb", Subsystem: "gateway", Name: "failed_statements_total", Help: "Statements that failed, by SQLSTATE.",
 		}, []string{"sqlstate"}),
+		triggers: prometheus.NewCounterVec(prometheus.CounterOpts{
+			Namespace: "nodedb", Subsystem: "gateway", Name: "triggers_fired_total",
+			Help: "Calls of trigger functions, by timing. Triggers that are folded into a plan are not called.",
+		}, []string{"timing"}),
 		seconds: prometheus.NewHistogram(prometheus.HistogramOpts{
 			Namespace: "nodedb", Subsystem: "gateway", Name: "statement_seconds", Help: "Duration of statements, including time spent waiting for the client.",
 			Buckets: prometheus.ExponentialBuckets(0.0001, 4, 10),
 		}),
 	}
 	if r != nil {
-		r.MustRegister(m.statements, m.failures, m.seconds)
+		r.MustRegister(m.statements, m.failures, m.seconds, m.triggers)
 	}
 	return m
 }
@@ -54,6 +60,9 @@ func (g *Gateway) Watch(r prometheus.Registerer) {
 		return int64(all)
 	}, &g.open.full)
 	telemetry.Queue(r, "gateway_copy_batches", g.open.queuedCopyBatches, nil)
+	gauge("tables_with_triggers", "Tables and views that have a trigger that is not disabled.", func() float64 {
+		return float64(g.deps.Registries.For(g.deps.Catalog.Current().Committed()).TablesWithTriggers())
+	})
 	gauge("cached_plans", "Query plans in the plan cache.", func() float64 { return float64(g.deps.Plans.Len()) })
 	gauge("plan_cache_hits", "Statements whose plan was found in the plan cache.", func() float64 { return float64(g.deps.Plans.Stats().Hits) })
 	gauge("plan_cache_misses", "Statements that had to be planned because their plan was not in the plan cache.", func() float64 { return float64(g.deps.Plans.Stats().Misses) })
@@ -68,3 +77,5 @@ func (m *Metrics) observeStatement(res *rpcclient.Result, d time.Duration) {
 	command, _, _ := strings.Cut(res.Tag, " ")
 	m.statements.WithLabelValues(command).Inc()
 }
+
+func (m *Metrics) countFiring(t *catalog.Trigger) { m.triggers.WithLabelValues(string(t.Timing)).Inc() }

@@ -98,5 +98,6 @@ func (v *sessionView) tempName() string { return catalog.TempName(v.x.req.Sessio
 func (v *sessionView) setSearchPath(c *planner.Context) {
 	c.SearchPath = v.SearchPath()
 	c.Implied = len(c.SearchPath) - len(v.path)
+	c.PathOf = v.searchPathOf
 	c.Temp = catalog.Schema{Name: v.tempName(), PID: v.BackendPID()}
 }

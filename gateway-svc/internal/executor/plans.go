@@ -19,7 +19,7 @@ import (
 // planCacheKey returns the plan cache key for a statement text in this session.
 func (v *sessionView) planCacheKey(text string, types []uint32) plancache.Key {
 	k := plancache.Key{SQL: text, Draft: v.snap.Viewer(), SearchPath: v.getSetting("search_path"), Temp: v.TempSchema(), User: v.User(), Database: v.Database()}
-	k.SkippedSchemas = v.unusableSchemas()
+	k.SkippedSchemas, k.Replica = v.unusableSchemas(), v.isReplica()
 	k.WrittenOrder, k.LookupKeys = v.joinSettings()
 	if slices.ContainsFunc(types, func(t uint32) bool { return t != 0 }) {
 		b := make([]byte, 0, 4*len(types))
@@ -155,7 +155,7 @@ func (v *sessionView) planBy(ctx context.Context, f func(*planner.Context) (*phy
 		c := &planner.Context{
 			Snapshot: v.snap, Privileges: v.x.privileges(), User: v.User(), Database: v.Database(), Virtual: v.x.g.deps.Virtual, Objects: v.x.objects(),
 			Autocommit: v.x.block == nil, Rewrite: v.rewrite, ReadAt: v.x.readAt, WrittenOrder: written, LookupKeys: int(keys), Stats: figures.cachedStats,
-			NoRowSecurity: v.noRowSecurity(), Meter: v.x.meter,
+			NoRowSecurity: v.noRowSecurity(), Replica: v.isReplica(), Meter: v.x.meter,
 		}
 		v.x.meter.StartPass(0)
 		c.SessionUser, c.Setting = v.SessionUser(), v.getSetting

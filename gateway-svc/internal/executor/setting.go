@@ -37,7 +37,10 @@ func (x *execution) runSet(s *ast.SetVar) error {
 	case "transaction_isolation", "transaction_read_only", "transaction_deferrable":
 		return x.setInBlock(s.Name, val)
 	}
-	return x.view.SetSetting(s.Name, val, local)
+	if err = x.view.SetSetting(s.Name, val, local); err == nil && strings.EqualFold(s.Name, replicationRoleSetting) {
+		x.warnOfForeignKeys()
+	}
+	return err
 }
 
 // resetToDefault resets a setting to its default.

@@ -166,6 +166,9 @@ func (x *execution) detachBlock(b *block) {
 
 // commitBlock commits the block's transaction. The block ends whatever the outcome.
 func (x *execution) commitBlock(ctx context.Context, b *block) (err error) {
+	if err := panics.Catch(func() error { return x.fireDeferredTriggers(ctx, b, true) }); err != nil {
+		return errors.Join(err, x.rollbackBlock(ctx, b))
+	}
 	if t := b.openTxn(); t != nil { // Do all waiting first, before notifications are announced and leases are checked.
 		t.WaitAtMost(x.view.durationSetting("lock_timeout"))
 		if err := t.Ready(ctx); err != nil {

@@ -15,6 +15,8 @@ func (o *Objects) Definition(fn string, oid uint32, column int, pretty bool) (st
 	switch fn {
 	case "pg_get_indexdef":
 		return o.indexDefinition(oid, column, pretty)
+	case "pg_get_triggerdef":
+		return o.triggerDefinition(oid, pretty)
 	case "pg_get_constraintdef":
 		return o.constraintDefinition(oid, pretty)
 	case "shobj_description":
@@ -85,6 +87,9 @@ func (o *Objects) constraintDefinition(oid uint32, pretty bool) (string, bool) {
 	if r, ok := o.objectIndex().foreigns[oid]; ok {
 		return o.foreignDefinition(r), true
 	}
+	if t, ok := o.findTrigger(oid); ok && t.ConstraintID == catalog.ID(oid) {
+		return triggerConstraintDefinition(t.Trigger), true
+	}
 	k, ok := o.objectIndex().checks[oid]
 	if !ok {
 		return "", false
@@ -101,6 +106,11 @@ func (o *Objects) constraintDefinition(oid uint32, pretty bool) (string, bool) {
 func (o *Objects) findComment(of string, oid uint32, column int) string {
 	if t := o.snap.Type(catalog.ID(oid)); t != nil && (of == "" || of == "pg_type") {
 		return t.Comment
+	}
+	if of == "" || of == "pg_trigger" {
+		if t, ok := o.findTrigger(oid); ok && t.ID == catalog.ID(oid) {
+			return t.Comment
+		}
 	}
 	if of == "pg_policy" {
 		return o.policyComment(oid)

@@ -15,11 +15,15 @@ import (
 // PostgreSQL's pretty printing keeps. An expression with an unknown form is returned as it was
 // written.
 func deparse(names expr.Catalog, c *catalog.Collection, x *catalog.Expr, pretty bool) string {
+	return deparser{table: c, pretty: pretty, names: names}.render(x)
+}
+
+func (d deparser) render(x *catalog.Expr) string {
 	e, rest, err := expr.Decode(x.Bound)
 	if err != nil || len(rest) > 0 {
 		return x.SQL
 	}
-	d := deparser{table: c, pretty: pretty, names: names, atTimeZone: strings.Contains(x.SQL, " AT TIME ZONE ")}
+	d.atTimeZone = strings.Contains(x.SQL, " AT TIME ZONE ")
 	d.collations = collationsIn(e, x.Collations)
 	d.writeExpr(e, nil)
 	if d.unknown {
@@ -78,6 +82,7 @@ type deparser struct {
 	table      *catalog.Collection
 	pretty     bool
 	unknown    bool
+	inTrigger  bool                 // columns are those of OLD and NEW
 	atTimeZone bool                 // the function timezone was written as AT TIME ZONE
 	collations map[expr.Expr]string // the COLLATE clauses that have not been written yet
 	names      expr.Catalog         // resolves relation names; if nil, OIDs are shown
@@ -229,7 +234,11 @@ func (d *deparser) writeNode(e expr.Expr) {
 	case *expr.Const:
 		d.writeConstant(e)
 	case *expr.Column:
-		d.b.WriteString(expr.QuoteIdent(columnName(d.table, int64(e.Index))))
+		if d.inTrigger {
+			d.b.WriteString(triggerColumn(d.table, e.Index))
+		} else {
+			d.b.WriteString(expr.QuoteIdent(columnName(d.table, int64(e.Index))))
+		}
 	case *expr.Call:
 		d.writeCall(e)
 	case *expr.And:

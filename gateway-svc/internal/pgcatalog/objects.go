@@ -32,6 +32,7 @@ type objectIndex struct {
 	keys       map[uint32]*indexView // keyed by the OID of the index's constraint
 	checks     map[uint32]checkView
 	foreigns   map[uint32]catalog.Reference
+	triggers   map[uint32]catalog.TableTrigger // also keyed by the OID of a trigger's constraint
 }
 
 // checkView is a CHECK constraint together with its table.
@@ -47,6 +48,7 @@ func (o *Objects) objectIndex() *objectIndex {
 	f := &objectIndex{
 		indexes: map[uint32]relationName{}, indexNames: map[[2]string]uint32{},
 		keys: map[uint32]*indexView{}, checks: map[uint32]checkView{}, foreigns: map[uint32]catalog.Reference{},
+		triggers: map[uint32]catalog.TableTrigger{},
 	}
 	for _, c := range o.snap.Collections() {
 		all := indexesOf(c)
@@ -60,6 +62,12 @@ func (o *Objects) objectIndex() *objectIndex {
 		}
 		for i := range c.ForeignKeys {
 			f.foreigns[uint32(c.ForeignKeys[i].ID)] = catalog.Reference{Child: c, Key: &c.ForeignKeys[i]}
+		}
+		for i := range c.Triggers {
+			t := catalog.TableTrigger{Table: c, Trigger: &c.Triggers[i]}
+			if f.triggers[uint32(t.ID)] = t; t.Constraint {
+				f.triggers[uint32(t.ConstraintID)] = t
+			}
 		}
 		for _, k := range checksOf(c) {
 			f.checks[uint32(k.ID)] = checkView{c, &k}

@@ -69,7 +69,7 @@ func generateClasses(m *rowGenerator) error {
 				r["reltuples"] = int(m.v.Sizes.Rows(c.ID))
 			}
 			r["relhasindex"] = !c.HiddenKey || len(c.Indexes) > 0
-			r["relhastriggers"] = len(c.ForeignKeys) > 0 || m.objects().hasChildren(c.ID) // PostgreSQL implements foreign keys with triggers
+			r["relhastriggers"] = len(c.Triggers)+len(c.ForeignKeys) > 0 || m.objects().hasChildren(c.ID) // PostgreSQL implements foreign keys with triggers
 			if c.View != nil {
 				viewClass(r, c)
 			}
@@ -330,6 +330,11 @@ func generateDescriptions(m *rowGenerator) error {
 				return err
 			}
 		}
+		for i := range c.Triggers {
+			if err := put(triggerOID, c.Triggers[i].ID, 0, c.Triggers[i].Comment); err != nil {
+				return err
+			}
+		}
 		for i := range c.Policies {
 			if err := put(policyOID, c.Policies[i].ID, 0, c.Policies[i].Comment); err != nil {
 				return err
@@ -393,6 +398,9 @@ func generateConstraints(m *rowGenerator) error {
 			if err := m.emitRow(r); err != nil {
 				return err
 			}
+		}
+		if err := m.triggerConstraints(c, base); err != nil {
+			return err
 		}
 		for _, k := range checksOf(c) {
 			r := base(k.ID, k.Name, "c", columnsOf(&k.Expr))

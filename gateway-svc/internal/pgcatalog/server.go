@@ -123,7 +123,7 @@ func generateTables(m *rowGenerator) error {
 		}
 		err := m.emitRow(cols{
 			"schemaname": c.Schema, "tablename": c.Name, "tableowner": m.ownerName(c.Owner),
-			"hasindexes": !c.HiddenKey || len(c.Indexes) > 0, "hasrules": false, "hastriggers": false, "rowsecurity": c.RowSecurity,
+			"hasindexes": !c.HiddenKey || len(c.Indexes) > 0, "hasrules": false, "hastriggers": len(c.Triggers) > 0, "rowsecurity": c.RowSecurity,
 		})
 		if err != nil {
 			return err
@@ -157,6 +157,9 @@ func generateDependencies(m *rowGenerator) error {
 			return err
 		}
 		if err := m.ruleDependencies(c); err != nil {
+			return err
+		}
+		if err := m.triggerDependencies(c); err != nil {
 			return err
 		}
 		if err := m.policyDependencies(c); err != nil {

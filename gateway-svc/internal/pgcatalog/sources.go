@@ -76,6 +76,7 @@ func liveSources() map[string]source {
 		"pg_tables":                 generateTables,
 		"pg_timezone_abbrevs":       zoneAbbreviations,
 		"pg_timezone_names":         zoneNames,
+		"pg_trigger":                generateTriggers,
 		"pg_user":                   generateUsers,
 		"pg_views":                  generateViews,
 
@@ -93,6 +94,8 @@ func liveSources() map[string]source {
 		"information_schema.referential_constraints":         infoReferences,
 		"information_schema.table_constraints":               infoConstraints,
 		"information_schema.tables":                          infoTables,
+		"information_schema.triggered_update_columns":        infoTriggeredColumns,
+		"information_schema.triggers":                        infoTriggers,
 		"information_schema.view_column_usage":               infoViewUsage,
 		"information_schema.view_table_usage":                infoViewUsage,
 		"information_schema.views":                           infoViews,

@@ -232,6 +232,8 @@ func typeDependencies(m *rowGenerator) error {
 			add(constraintOID, u.Check.ID, 0, u.Of, "n")
 		case u.Index != nil:
 			add(classOID, u.Index.ID, 0, u.Of, "n")
+		case u.Trigger != nil:
+			add(triggerOID, u.Trigger.ID, 0, u.Of, "n")
 		case u.Column == nil: // the view's rule or the policy records the dependency
 		case u.Type != nil && u.Whole():
 			add(typeClassOID, u.Type.ID, 0, u.Of, "n")

@@ -107,7 +107,8 @@ func infoUserViews(m *rowGenerator) error {
 			"table_catalog": m.databaseName(), "table_schema": c.Schema, "view_definition": definition,
 			"check_option": strings.ToUpper(cmp.Or(viewdef.Option(c.View, "check_option"), "none")),
 			"is_updatable": writable, "is_insertable_into": writable,
-			"is_trigger_updatable": "NO", "is_trigger_deletable": "NO", "is_trigger_insertable_into": "NO",
+			"is_trigger_updatable": yesNo(c.HasInsteadOf(catalog.UpdateEvent)), "is_trigger_deletable": yesNo(c.HasInsteadOf(catalog.DeleteEvent)),
+			"is_trigger_insertable_into": yesNo(c.HasInsteadOf(catalog.InsertEvent)),
 		}
 	})
 }

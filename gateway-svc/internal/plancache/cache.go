@@ -28,6 +28,7 @@ type Key struct {
 	// These are the session settings that affect planning.
 	LookupKeys   int32
 	WrittenOrder bool
+	Replica      bool // session_replication_role is replica
 }
 
 // Stats holds the counters of a Cache.

@@ -59,6 +59,8 @@ type binder struct {
 	showsKept bool
 	// callsOnce becomes Prepared.Once.
 	callsOnce bool
+	// callsRoutine is set if the plan calls a user-defined function, and callsVolatile if a VOLATILE one.
+	callsRoutine, callsVolatile bool
 	// lockedReads is set if any read takes row locks.
 	lockedReads bool
 	parts       *parts // nil unless WITH has data-modifying statements

@@ -41,7 +41,7 @@ func (b *binder) planCopy(p *physical.Prepared, q *ast.Copy) error {
 		_, err := b.findObject(q.Table)
 		return err
 	}
-	if c != nil && c.View != nil && !(q.From && hasInsteadOf(c, inserting)) {
+	if c != nil && c.View != nil && !(q.From && c.HasInsteadOf(catalog.InsertEvent)) {
 		if q.From && c.IsView() {
 			return b.errorf(-1, dberr.WrongObjectType, "cannot copy to view \"%s\"", c.Name).WithHint("To enable copying to a view, provide an INSTEAD OF INSERT trigger.")
 		}

@@ -23,6 +23,8 @@ type Context struct {
 	// not listed in search_path, so CREATE skips them.
 	SearchPath []string
 	Implied    int
+	// PathOf returns the SearchPath for another value of search_path. It may be nil.
+	PathOf func(setting string) []string
 	// Temp is the session's temporary schema, which may not exist yet.
 	Temp catalog.Schema
 	// unseen is the new table of CREATE TABLE AS. Unqualified names in the query do not resolve to

@@ -6,7 +6,6 @@ import (
 
 	"nodedb.internal/gateway-svc/internal/planner/logical"
 	"nodedb.internal/gateway-svc/internal/planner/optimize"
-	"nodedb.internal/gateway-svc/internal/settings"
 	"nodedb.internal/gateway-svc/internal/sql/ast"
 	"nodedb.internal/gateway-svc/internal/trigger"
 	"nodedb.internal/services/schema/catalog"
@@ -61,12 +60,12 @@ type foldBinder struct {
 // BindExpr binds an expression that uses no variable except for OLD, NEW and TG_OP.
 func (f *foldBinder) BindExpr(r *catalog.Routine, text string, e ast.Expr) expr.Expr {
 	b := f.own
-	b.text, b.near, b.runes, b.SearchPath, b.Variables = text, 0, 0, f.path, nil
+	b.text, b.near, b.runes, b.SearchPath = text, 0, 0, f.path
 	for _, s := range r.Settings {
-		if !strings.EqualFold(s.Name, "search_path") || strings.Contains(s.Value, "$user") {
+		if !strings.EqualFold(s.Name, "search_path") || b.PathOf == nil {
 			return nil
 		}
-		b.SearchPath = settings.SplitList(s.Value)
+		b.SearchPath = b.PathOf(s.Value)
 	}
 	s := oldAndNewScope(f.table)
 	for _, it := range s.items {

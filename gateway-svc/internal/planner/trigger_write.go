@@ -45,11 +45,7 @@ func (b *binder) goesRowByRow(c *catalog.Collection, s *trigger.Set) bool {
 	return c.IsView() || s.NeedsRows() || b.callsVolatile && c.Engine.Has(catalog.Triggers)
 }
 
-// hasInsteadOf reports whether an INSTEAD OF trigger replaces a kind of write to a view.
-func hasInsteadOf(view *catalog.Collection, v verb) bool {
-	event := map[verb]catalog.TriggerEvents{inserting: catalog.InsertEvent, updating: catalog.UpdateEvent, deleting: catalog.DeleteEvent}[v]
-	return slices.ContainsFunc(view.Triggers, func(t catalog.Trigger) bool { return t.Timing == catalog.InsteadOfTrigger && t.Events&event != 0 })
-}
+var verbEvents = map[verb]catalog.TriggerEvents{inserting: catalog.InsertEvent, updating: catalog.UpdateEvent, deleting: catalog.DeleteEvent}
 
 // assignedColumns returns the columns of c that a SET clause names, and the generated columns that are
 // computed from them.

@@ -86,11 +86,11 @@ func (b *binder) resolveWriteTarget(n *ast.Name, v verb) (*catalog.Collection, e
 	if err != nil {
 		return nil, err
 	}
-	if !c.IsView() || hasInsteadOf(c, v) {
+	if !c.IsView() || c.HasInsteadOf(verbEvents[v]) {
 		return c, b.checkWriteTarget(c)
 	}
 	t, cascaded := &viewChain{verb: v, uses: []*logical.RelationUse{b.newRelationUse(c)}}, false
-	for c.IsView() && !hasInsteadOf(c, v) {
+	for c.IsView() && !c.HasInsteadOf(verbEvents[v]) {
 		why := c.View.Fixed
 		if why == "" && v != deleting && cmp.Or(c.View.Base...) == 0 {
 			why = noColumnsToWrite

@@ -15,6 +15,8 @@ import (
 // The OIDs of the built-in trigger functions.
 const (
 	suppressRedundantUpdatesOID = 1291
+	updateVectorOID             = 3752
+	updateVectorByColumnOID     = 3753
 	modDateTimeOID              = 23900
 )
 
@@ -22,6 +24,8 @@ const (
 // only declare them. Each returns the row to write, or nil to skip it.
 var builtins = map[catalog.ID]func(*expr.Ctx, *fn.TriggerData) ([]value.Value, error){
 	suppressRedundantUpdatesOID: suppressRedundantUpdates,
+	updateVectorOID:             updateVector,
+	updateVectorByColumnOID:     updateVectorByColumn,
 	modDateTimeOID:              modDateTime,
 }
 

@@ -125,7 +125,7 @@ func (j *Authorizer) triggerDroppable(c *catalog.Collection, t *catalog.Trigger)
 	if f := expr.Lookup(expr.FuncID(t.Function)); f != nil && j.functionDroppable(f.Name) {
 		return true
 	}
-	return j.routineDroppable(t.Function) || j.exprDroppable(t.When) || j.columnDroppable(c, slices.Concat(t.UpdateOf, t.WhenColumns)...)
+	return j.exprDroppable(t.When) || j.columnDroppable(c, slices.Concat(t.UpdateOf, t.WhenColumns)...)
 }
 
 // isCascadedAction reports whether an action on another owner's collection is a consequence of a change that

@@ -84,8 +84,8 @@ type Object struct {
 	// foreign keys, which would prevent overwriting rows, and the parts that refer to collections in
 	// Names.
 	Complete bool `json:"complete,omitempty"`
-	// Secure adds the policies to an existing collection. It follows the users that the policies
-	// name.
+	// Secure adds the policies and triggers to an existing collection. It follows the users that the
+	// policies name.
 	Secure bool `json:"secure,omitempty"`
 }
 

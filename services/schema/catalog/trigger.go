@@ -144,6 +144,11 @@ func (c *Collection) TriggerEvents() (events TriggerEvents) {
 	return events
 }
 
+// HasInsteadOf reports whether a view has an INSTEAD OF trigger for an event, even a disabled one.
+func (c *Collection) HasInsteadOf(event TriggerEvents) bool {
+	return slices.ContainsFunc(c.Triggers, func(t Trigger) bool { return t.Timing == InsteadOfTrigger && t.Events&event != 0 })
+}
+
 // CheckTriggerSupport returns an error unless the collection can have triggers.
 func (c *Collection) CheckTriggerSupport() error {
 	switch {

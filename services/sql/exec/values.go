@@ -3,6 +3,7 @@ package exec
 import (
 	"context"
 	"io"
+	"slices"
 
 	"nodedb.internal/services/sql/expr"
 	"nodedb.internal/services/sql/value"
@@ -26,6 +27,9 @@ func (v *Values) Next(_ context.Context, b *value.Batch) error {
 		return io.EOF
 	}
 	for ; v.at < len(v.Rows) && b.N < BatchRows; v.at++ {
+		if b.N > 0 && slices.ContainsFunc(v.Rows[v.at], func(c Compiled) bool { return c.locks }) {
+			break // A volatile function must see the earlier rows written. See Paced.
+		}
 		for i := range b.Cols {
 			x, err := v.Rows[v.at][i].Eval(v.C, nil, 0)
 			if err != nil {

@@ -19,12 +19,15 @@ func (x *statement) restoreCollection(ctx context.Context, o *backup.Object, rol
 		return err
 	}
 	if o.Secure {
-		return x.restorePolicies(ctx, c, roles)
+		if err := x.restorePolicies(ctx, c, roles); err != nil {
+			return err
+		}
+		return x.restoreTriggers(ctx, c)
 	}
 	if o.Complete {
 		return x.completeCollection(ctx, c)
 	}
-	c.OwnedBy, c.ForeignKeys, c.Policies, c.Referenced, c.Closed = nil, nil, nil, false, false
+	c.OwnedBy, c.ForeignKeys, c.Policies, c.Triggers, c.Referenced, c.Closed = nil, nil, nil, nil, false, false
 	if c.Retention != nil { // An active policy would delete the restored rows of an old backup.
 		paused := *c.Retention
 		paused.Paused, c.Retention = true, &paused
@@ -146,4 +149,25 @@ func (x *statement) restorePolicies(ctx context.Context, c *catalog.Collection, 
 		}
 	}
 	return nil
+}
+
+// restoreTriggers adds the triggers of c that do not exist yet.
+func (x *statement) restoreTriggers(ctx context.Context, c *catalog.Collection) error {
+	if len(c.Triggers) == 0 {
+		return nil
+	}
+	now, err := x.restoredCollection(ctx, backup.NameOf(c))
+	if err != nil {
+		return err
+	}
+	var actions []catalog.Action
+	for _, t := range c.Triggers {
+		if t.ID = 0; now.TriggerNamed(t.Name) == nil {
+			actions = append(actions, catalog.Action{PutTrigger: &t})
+		}
+	}
+	if actions == nil {
+		return nil
+	}
+	return x.session.Apply(ctx, &catalog.Change{AlterCollection: &catalog.AlterCollection{ID: now.ID, Actions: actions}})
 }

@@ -27,6 +27,7 @@ type Extension struct {
 
 // All lists the extensions, sorted by name.
 var All = []*Extension{
+	{Name: "moddatetime", Version: "1.0", Comment: "functions for tracking last modification time", functions: modDateTimeFunctions},
 	{Name: "pg_stat_statements", Version: "1.10", Comment: "track planning and execution statistics of all SQL statements executed"},
 	{Name: "pg_trgm", Version: "1.6", Comment: "text similarity measurement and index searching based on trigrams", Trusted: true, functions: textsearch.TrigramFunctions},
 	{Name: "pgcrypto", Version: "1.3", Comment: "cryptographic functions", Trusted: true, functions: cryptoFunctions, unimplemented: cryptoUnimplemented},
@@ -35,8 +36,10 @@ var All = []*Extension{
 	{Name: "vector", Version: "0.8.0", Comment: "vector data types and nearest-neighbor indexes", Trusted: true, builtIn: vector.Functions},
 }
 
+var modDateTimeFunctions = []fn.Def{{23900, "moddatetime() trigger", "v", fn.TriggerOnly("moddatetime")}}
+
 // Functions lists the functions of all extensions.
-var Functions = slices.Concat(cryptoFunctions, uuidFunctions, textsearch.TrigramFunctions, textsearch.UnaccentFunctions)
+var Functions = slices.Concat(modDateTimeFunctions, cryptoFunctions, uuidFunctions, textsearch.TrigramFunctions, textsearch.UnaccentFunctions)
 
 // Named returns the extension with the given name, or nil if there is none.
 func Named(name string) *Extension {

@@ -135,7 +135,6 @@ func returnNull0(*fn.Ctx) (value.Value, error)               { return null, nil 
 func returnNull1(*fn.Ctx, value.Value) (value.Value, error)  { return null, nil }
 func returnFalse0(*fn.Ctx) (value.Value, error)              { return falseVal, nil }
 func returnFalse1(*fn.Ctx, value.Value) (value.Value, error) { return falseVal, nil }
-func zeroDepth(*fn.Ctx) (value.Value, error)                 { return fn.Int4(0), nil }
 func emptyText(value.Value) value.Value                      { return value.NewText("") }
 func noRows(*fn.Ctx, []value.Value) (fn.Rows, error)         { return &fn.Values{}, nil }
 func statZero(value.Value) value.Value                       { return value.NewInt(value.Int8, 0) }

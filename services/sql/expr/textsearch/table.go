@@ -63,6 +63,8 @@ var Functions = slices.Concat(configuredFunctions(), []fn.Def{
 	{3623, "strip(tsvector) tsvector", "", strip},
 	{3624, "setweight(tsvector, char) tsvector", "", setWeight},
 	{3320, "setweight(tsvector, char, text[]) tsvector", "", setWeight},
+	{3752, "tsvector_update_trigger() trigger", "v", fn.TriggerOnly("tsvector_update_trigger")},
+	{3753, "tsvector_update_trigger_column() trigger", "v", fn.TriggerOnly("tsvector_update_trigger_column")},
 	{3625, "tsvector_concat(tsvector, tsvector) tsvector", "", concatVectors},
 	{3319, "ts_filter(tsvector, char[]) tsvector", "", filterWeights},
 	{3321, "ts_delete(tsvector, text) tsvector", "", deleteLexemes},

@@ -2,6 +2,7 @@ package textsearch
 
 import (
 	"cmp"
+	"strings"
 
 	"nodedb.internal/services/base/dberr"
 	"nodedb.internal/services/sql/expr/fn"
@@ -25,6 +26,13 @@ func vectorLength(v value.Value) value.Value { return fn.Int4(vectorOf(v).Len())
 func textToVector(c *fn.Ctx, config *fulltext.Config, args []value.Value) (value.Value, error) {
 	document := fulltext.NewDocument(config, interruptOf(c))
 	document.Add(args[0].Str())
+	return newVector(document.Vector())
+}
+
+// VectorOfTexts returns the tsvector of a document that consists of several texts.
+func VectorOfTexts(c *fn.Ctx, config *fulltext.Config, texts []string) (value.Value, error) {
+	document := fulltext.NewDocument(config, interruptOf(c))
+	document.Add(strings.Join(texts, " "))
 	return newVector(document.Vector())
 }
 
