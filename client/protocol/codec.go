@@ -134,6 +134,12 @@ func (c *codec) intField(name string, p *int) {
 	}
 }
 
+func (c *codec) floatField(name string, p *float64) {
+	if c.visitField(name, *p != 0) {
+		scalar(c, p, msgp.ReadFloat64Bytes, msgp.AppendFloat64)
+	}
+}
+
 func (c *codec) opField(name string, p *Op) {
 	if c.visitField(name, *p != 0) {
 		scalar(c, (*byte)(p), msgp.ReadByteBytes, msgp.AppendByte)

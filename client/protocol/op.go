@@ -45,6 +45,7 @@ const (
 	Delete Op = 0x34
 	List   Op = 0x35
 	Batch  Op = 0x36
+	Search Op = 0x37
 
 	// Ingest writes time-series points, outside any transaction.
 	Ingest Op = 0x40

@@ -38,7 +38,7 @@ func fill(v reflect.Value, name string) {
 		v.SetString(name)
 	case reflect.Bool:
 		v.SetBool(true)
-	case reflect.Int, reflect.Uint8:
+	case reflect.Int, reflect.Uint8, reflect.Float32, reflect.Float64:
 		v.Set(reflect.ValueOf(len(name)).Convert(v.Type()))
 	}
 }

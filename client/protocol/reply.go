@@ -78,12 +78,16 @@ func (o *Outcome) fields(c *codec) {
 type Document struct {
 	Key        []string
 	ETag, JSON string
+	// Score and Distance belong to a hit of Search, which has no ETag.
+	Score, Distance float64
 }
 
 func (d *Document) fields(c *codec) {
 	listField(c, "key", &d.Key, maxStrings, (*codec).text)
 	c.stringField("etag", &d.ETag)
 	c.stringField("document", &d.JSON)
+	c.floatField("score", &d.Score)
+	c.floatField("distance", &d.Distance)
 }
 
 // Ingested is the outcome of Ingest. Each line that has a point was either stored or rejected.

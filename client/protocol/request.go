@@ -71,7 +71,7 @@ func (s *Setting) fields(c *codec) {
 // Operation reads or changes documents of a collection, rows of a table or entries of a
 // key-value collection, without SQL.
 type Operation struct {
-	// Op is an opcode from Get to List. Outside a batch, the frame's opcode is used instead.
+	// Op is an opcode from Get to List, or Search. Outside a batch, the frame's opcode is used instead.
 	Op Op
 	// If Schema is empty, the collection is looked up in the search path.
 	Schema, Collection string
@@ -86,6 +86,8 @@ type Operation struct {
 	// Cursor and Limit select a page for List. The zero values select the first 100 documents.
 	Cursor string
 	Limit  int
+	// Search holds the arguments of Search, whose Limit defaults to 10.
+	Search *SearchQuery
 }
 
 func (o *Operation) fields(c *codec) {
@@ -98,4 +100,5 @@ func (o *Operation) fields(c *codec) {
 	c.boolField("if_absent", &o.IfAbsent)
 	c.stringField("cursor", &o.Cursor)
 	c.intField("limit", &o.Limit)
+	optionalField(c, "search", &o.Search)
 }

@@ -2,6 +2,7 @@ package session
 
 import (
 	"context"
+	"math"
 	"strings"
 
 	"nodedb.internal/services/base/dberr"
@@ -31,11 +32,13 @@ type Outcome struct {
 type Document struct {
 	Key        []string
 	ETag, JSON string
+	// Score and Distance belong to a hit of a search. Distance is NaN for a row without a vector.
+	Score, Distance float64
 }
 
 // Operate runs a document operation, in the open transaction or else in autocommit.
 func (s *Session) Operate(ctx context.Context, op *rpcclient.Operation) (Outcome, error) {
-	if err := checkNames(op.Schema, op.Collection); err != nil {
+	if err := checkOperation(op); err != nil {
 		s.Refuse()
 		return Outcome{}, err
 	}
@@ -45,7 +48,7 @@ func (s *Session) Operate(ctx context.Context, op *rpcclient.Operation) (Outcome
 	}
 	defer s.markIdle()
 	s.req = rpcclient.GatewayRequest{Session: s.info, SQL: label, Operation: op, Implicit: s.implicit}
-	var out documents
+	out := documents{search: op.Search}
 	res, err := s.run(ctx, &s.req, &out)
 	s.req.Operation, s.errored = nil, false
 	if err != nil {
@@ -53,6 +56,13 @@ func (s *Session) Operate(ctx context.Context, op *rpcclient.Operation) (Outcome
 	}
 	out.Found = !strings.HasSuffix(res.Tag, " 0")
 	return out.Outcome, nil
+}
+
+func checkOperation(op *rpcclient.Operation) error {
+	if op.Search != nil && op.Verb != rpcclient.Search {
+		return dberr.New(dberr.InvalidParameterValue, "only the operation search takes a search query")
+	}
+	return checkNames(op.Schema, op.Collection)
 }
 
 func checkNames(names ...string) error {
@@ -132,6 +142,7 @@ func errNotAtomic(sql string) error {
 type documents struct {
 	Discard
 	Outcome
+	search *rpcclient.SearchQuery // nil unless the operation is a search
 }
 
 // Rows collects the documents.
@@ -139,6 +150,12 @@ func (d *documents) Rows(b *value.Batch, from, to int) error {
 	for i := from; i < to; i++ {
 		text := func(column int) string { return strings.Clone(b.Cols[column].At(i).Str()) }
 		doc := Document{ETag: text(1), JSON: text(2)}
+		if d.search != nil {
+			doc.Score, doc.Distance = b.Cols[4].At(i).Float(), b.Cols[5].At(i).Float()
+			if len(d.search.Vector) > 0 && b.Cols[5].At(i).IsNull() {
+				doc.Distance = math.NaN()
+			}
+		}
 		for _, part := range value.ArrayElems(b.Cols[0].At(i), nil) {
 			doc.Key = append(doc.Key, strings.Clone(part.Str()))
 		}

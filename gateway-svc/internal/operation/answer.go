@@ -27,8 +27,8 @@ type Response struct {
 
 	s     *Statement
 	env   *value.Env
-	rows  [][4]value.Value
-	last  []string // key of the last document
+	rows  [][6]value.Value // the last two values belong to the hits of a search
+	last  []string         // key of the last document
 	bytes int
 }
 
@@ -42,6 +42,9 @@ func (a *Response) Columns([]rpcclient.Column) error { return nil }
 
 // Batch converts rows to documents.
 func (a *Response) Batch(b *value.Batch) error {
+	if a.s.op.Verb == rpcclient.Search {
+		return a.addHits(b)
+	}
 	var row []value.Value
 	keyEnv := &value.Env{ExtraFloatDigits: 1, Types: a.env.Types} // Keys are formatted independently of session settings.
 	for i := range b.N {
@@ -54,14 +57,19 @@ func (a *Response) Batch(b *value.Batch) error {
 		if err != nil {
 			return err
 		}
-		a.last = a.last[:0]
-		for _, at := range a.s.keyAt {
-			a.last = append(a.last, string(value.AppendText(nil, row[at], keyEnv)))
-		}
-		a.rows = append(a.rows, [4]value.Value{textArray(a.last), row[len(row)-1].Clone(), value.NewText(string(doc))})
+		a.rows = append(a.rows, [6]value.Value{textArray(a.keyOf(row, keyEnv)), row[len(row)-1].Clone(), value.NewText(string(doc))})
 		a.bytes += len(doc)
 	}
 	return nil
+}
+
+// keyOf returns the text of a row's key, and keeps it as the last key.
+func (a *Response) keyOf(row []value.Value, env *value.Env) []string {
+	a.last = a.last[:0]
+	for _, at := range a.s.keyAt {
+		a.last = append(a.last, string(value.AppendText(nil, row[at], env)))
+	}
+	return a.last
 }
 
 func (a *Response) encodeDocument(row []value.Value) (doc []byte, err error) {
@@ -106,9 +114,13 @@ func (a *Response) Send(tag string) (string, error) {
 	if len(a.rows) == 0 {
 		return tag, nil
 	}
+	types, columns := types, columns
+	if op.Verb == rpcclient.Search {
+		types, columns = hitTypes, hitColumns
+	}
 	b := value.NewBatch(types, len(a.rows))
 	for i := range a.rows {
-		b.AppendRow(a.rows[i][:])
+		b.AppendRow(a.rows[i][:len(types)])
 	}
 	if err := a.Sink.Columns(columns); err != nil {
 		return "", err

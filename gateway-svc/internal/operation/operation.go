@@ -1,4 +1,4 @@
-// Package operation translates document operations, such as get, put and patch, into SQL
+// Package operation translates document operations, such as get, put and search, into SQL
 // statements, and converts the resulting rows to documents.
 //
 // The generated SQL contains only names from the catalog. All client input is passed as parameters.
@@ -40,9 +40,10 @@ type Statement struct {
 	rest    *catalog.Column // column that holds the remaining fields of a schemaless document
 	doc     value.Node
 	limit   int
-	key     []string     // values of the first parameters, which hold the key
-	args    []value.Node // the remaining parameters
-	locks   bool         // it reads a row and then writes it, and byKey must lock the key
+	key     []string      // values of the first parameters, which hold the key
+	args    []value.Node  // the remaining parameters
+	values  []value.Value // the first of args, for a search, which has no key
+	locks   bool          // it reads a row and then writes it, and byKey must lock the key
 }
 
 // New returns the statement that executes op on c.
@@ -50,6 +51,9 @@ func New(op *rpcclient.Operation, c *catalog.Collection) (*Statement, error) {
 	e := engines.Of(c)
 	if err := e.CheckUse(c, engine.DocumentOperation); err != nil {
 		return nil, err
+	}
+	if op.Verb == rpcclient.Search {
+		return newSearch(op, c)
 	}
 	byKey, _ := e.(engine.KeyAccess)
 	if c.HiddenKey || len(c.PrimaryKey) == 0 || !c.Engine.Has(catalog.Updates) && byKey == nil {
@@ -129,7 +133,9 @@ func (s *Statement) addParam(n value.Node) string {
 func (s *Statement) Params(types []value.Type, env *value.Env) (params []value.Value, err error) {
 	params = make([]value.Value, len(s.key)+len(s.args))
 	for i := range params {
-		if i >= len(s.key) {
+		if i < len(s.values) {
+			params[i] = s.values[i]
+		} else if i >= len(s.key) {
 			params[i], err = json.FromNode(s.args[i-len(s.key)], types[i].Bare(), env)
 		} else {
 			params[i], err = s.keyPart(i, types[i].Bare(), env)

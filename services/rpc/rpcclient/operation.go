@@ -4,8 +4,9 @@ import "nodedb.internal/services/rpc/wire"
 
 // An Operation is what Gateway.Execute runs in place of SQL.
 type (
-	Operation = wire.Operation
-	Verb      = wire.Verb
+	Operation   = wire.Operation
+	Verb        = wire.Verb
+	SearchQuery = wire.SearchQuery
 )
 
 // The verbs of operations.
@@ -17,4 +18,5 @@ const (
 	Delete = wire.Delete
 	List   = wire.List
 	Ingest = wire.Ingest
+	Search = wire.Search
 )

@@ -32,6 +32,8 @@ type Operation struct {
 	Limit  int
 	// Points are the rows of Ingest.
 	Points *series.Points
+	// Search holds the arguments of Search, which also uses Limit.
+	Search *SearchQuery
 }
 
 // MaxIngestBytes limits Points.Bytes in one operation, so that each shard's part fits one message.
@@ -49,9 +51,10 @@ const (
 	Delete
 	List   // returns rows in key order
 	Ingest // points of a time series
+	Search // returns the rows that match a text or a vector best
 )
 
-var verbs = [...]string{Get: "get", Put: "put", Insert: "insert", Patch: "patch", Delete: "delete", List: "list", Ingest: "ingest"}
+var verbs = [...]string{Get: "get", Put: "put", Insert: "insert", Patch: "patch", Delete: "delete", List: "list", Ingest: "ingest", Search: "search"}
 
 // String returns the verb's name, or "" for an invalid verb.
 func (v Verb) String() string {
@@ -62,7 +65,7 @@ func (v Verb) String() string {
 }
 
 // Writes reports whether the operation may change a row.
-func (o *Operation) Writes() bool { return o.Verb != Get && o.Verb != List }
+func (o *Operation) Writes() bool { return o.Verb != Get && o.Verb != List && o.Verb != Search }
 
 func packOperation(o *Operation) []byte {
 	if o == nil {
@@ -74,6 +77,9 @@ func packOperation(o *Operation) []byte {
 	b = binary.AppendVarint(appendString(b, o.Cursor), int64(o.Limit))
 	if o.Verb == Ingest {
 		b = appendBytes(b, o.Points.Append(nil))
+	}
+	if o.Verb == Search {
+		b = appendSearchQuery(b, o.Search)
 	}
 	return b
 }
@@ -92,6 +98,9 @@ func (f *fields) unpackOperation(p []byte) *Operation {
 	if o.Verb == Ingest {
 		points, err := series.DecodePoints(r.Bytes())
 		o.Points = keepFirstError(f, points, err)
+	}
+	if o.Verb == Search {
+		o.Search = r.readSearchQuery()
 	}
 	return keepFirstError(f, o, r.checkEnd())
 }

@@ -198,6 +198,12 @@ func samples() []sample {
 				Series: []series.Tags{"\x00\x01a"}, SeriesOf: []int32{0}, Times: []int64{1e18}, Fields: []value.Vec{},
 			}},
 		}}},
+		{"gateway-request-search", &GatewayRequest{Session: session, SQL: "SEARCH docs", Operation: &Operation{
+			Verb: Search, Collection: "docs", Limit: 5, Search: &SearchQuery{
+				Text: "raft", TextColumns: []string{"body"}, Vector: []float32{1, -0.5}, VectorColumn: "embedding", Metric: "l2",
+				Filter: `{"lang":"en"}`, Fields: []string{"id"},
+			},
+		}}},
 		{"gateway-request-own", &GatewayRequest{Session: session, SQL: "SELECT 1", Own: true}},
 		{"gateway-request-arguments", &GatewayRequest{Session: session, SQL: "SELECT $1", Arguments: "[1]"}},
 		{"gateway-request-kept", &GatewayRequest{Session: session, SQL: "TABLE pg_cursors", SessionObjects: &SessionObjects{

@@ -230,7 +230,7 @@ func TestMatrixIsComplete(t *testing.T) {
 		}
 	}
 	for _, verb := range verbs() {
-		if !slices.ContainsFunc(slices.Concat(requests, ingestions), func(r request) bool { return r.verb == verb }) {
+		if !slices.ContainsFunc(slices.Concat(requests, ingestions, searches), func(r request) bool { return r.verb == verb }) {
 			t.Errorf("verb %s has no row", verb)
 		}
 	}

@@ -12,6 +12,7 @@ import (
 var verbs = map[protocol.Op]rpcclient.Verb{
 	protocol.Get: rpcclient.Get, protocol.Put: rpcclient.Put, protocol.Insert: rpcclient.Insert,
 	protocol.Patch: rpcclient.Patch, protocol.Delete: rpcclient.Delete, protocol.List: rpcclient.List,
+	protocol.Search: rpcclient.Search,
 }
 
 func convertOperation(o *protocol.Operation) (rpcclient.Operation, error) {
@@ -21,7 +22,7 @@ func convertOperation(o *protocol.Operation) (rpcclient.Operation, error) {
 	}
 	return rpcclient.Operation{
 		Verb: verb, Schema: o.Schema, Collection: o.Collection, Key: o.Key, Document: o.Document,
-		IfMatch: o.IfMatch, IfAbsent: o.IfAbsent, Cursor: o.Cursor, Limit: o.Limit,
+		IfMatch: o.IfMatch, IfAbsent: o.IfAbsent, Cursor: o.Cursor, Limit: o.Limit, Search: (*rpcclient.SearchQuery)(o.Search),
 	}, nil
 }
 
@@ -59,7 +60,7 @@ func (c *conn) handleBatch(ctx context.Context) (err error) {
 func (c *conn) addOutcome(o session.Outcome) {
 	told := protocol.Outcome{Found: o.Found, Next: o.Next, Documents: make([]protocol.Document, len(o.Documents))}
 	for i, d := range o.Documents {
-		told.Documents[i] = protocol.Document{Key: d.Key, ETag: d.ETag, JSON: d.JSON}
+		told.Documents[i] = protocol.Document{Key: d.Key, ETag: d.ETag, JSON: d.JSON, Score: d.Score, Distance: d.Distance}
 	}
 	c.done.Outcomes = append(c.done.Outcomes, told)
 	c.Listener.Metrics.Completed("")

@@ -21,6 +21,7 @@ type operation struct {
 	IfAbsent   bool            `json:"if_absent"`
 	Cursor     string          `json:"cursor"`
 	Limit      int             `json:"limit"`
+	Search     *searchQuery    `json:"search"`
 }
 
 // key is a document key. In JSON it is a string, a number, a boolean, or an array of those.
@@ -60,6 +61,12 @@ func (o *operation) toRPCOperation() rpcclient.Operation {
 			op.Verb = verb
 		}
 	}
+	if o.Op == rpcclient.Search.String() {
+		op.Verb = rpcclient.Search
+	}
+	if o.Search != nil {
+		o.Search.addTo(&op)
+	}
 	if o.IfMatch != nil {
 		op.IfMatch = []string{*o.IfMatch}
 	}
@@ -95,6 +102,8 @@ func (c *call) runBatch(b *batch, out *buffer) error {
 			out.writeComma().writeRaw(`{"found":`).writeRaw(strconv.FormatBool(o.Found))
 			if ops[i].Verb == rpcclient.List {
 				out.writeComma().writeDocuments(&o)
+			} else if ops[i].Verb == rpcclient.Search {
+				out.writeComma().writeHits(ops[i].Search, &o)
 			} else if len(o.Documents) > 0 {
 				out.writeComma().writeDocument(&o.Documents[0])
 			}

@@ -99,6 +99,7 @@ paths:
                         - {type: object, required: [found], properties: {found: {type: boolean}}}
                         - {$ref: "#/components/schemas/Entry"}
                         - {$ref: "#/components/schemas/Page"}
+                        - {$ref: "#/components/schemas/Hits"}
         default: *problem
   /v1/ingest:
     post:
@@ -184,6 +185,17 @@ paths:
       summary: Delete a document
       parameters: [*once]
       responses: {"204": {description: The document was deleted.}, default: *problem}
+  /v1/search/{name}:
+    post:
+      operationId: search
+      summary: Find the rows that match a text, a vector or both best
+      parameters:
+        - {name: name, in: path, required: true, description: The table or collection, schema: {type: string}}
+        - {name: schema, in: query, description: Its schema. The default is the search path., schema: {type: string}}
+      requestBody: {required: true, content: {application/json: {schema: {$ref: "#/components/schemas/Search"}}}}
+      responses:
+        "200": {description: "The hits, best first", content: {application/json: {schema: {$ref: "#/components/schemas/Hits"}}}}
+        default: *problem
   /v1/ws:
     get:
       operationId: upgrade
@@ -298,7 +310,7 @@ components:
       type: object
       required: [op, collection]
       properties:
-        op: {enum: [get, put, insert, patch, delete, list]}
+        op: {enum: [get, put, insert, patch, delete, list, search]}
         schema: {type: string}
         collection: {type: string}
         key: {type: [string, number, boolean, array], items: {type: [string, number, boolean]}}
@@ -307,6 +319,35 @@ components:
         if_absent: {type: boolean}
         cursor: {type: string}
         limit: *limit
+        search: {$ref: "#/components/schemas/Search"}
+    Search:
+      type: object
+      description: It needs a text, a vector or both. Several rankings are fused by reciprocal rank.
+      properties:
+        text: {type: string, description: 'Words, "phrases", +required, -excluded, prefix* and typo~'}
+        text_columns: {type: array, maxItems: 8, items: {type: string}, description: The default is every column with a search index.}
+        vector: {type: array, minItems: 1, maxItems: 16000, items: {type: number}}
+        vector_column: {type: string, description: The default is the only vector column.}
+        metric: {enum: [cosine, l2, inner_product, l1], description: "The default is that of the column's index, or else cosine."}
+        filter:
+          type: object
+          maxProperties: 64
+          description: Maps each column to a value, or to an object with the operators eq, ne, lt, lte, gt, gte, in and contains.
+        fields: {type: array, items: {type: string}, description: The columns to return. The default is all except vectors.}
+        limit: {type: integer, minimum: 1, maximum: 1000, default: 10}
+    Hits:
+      type: object
+      properties:
+        hits:
+          type: array
+          items:
+            type: object
+            required: [key, document]
+            properties:
+              key: *strings
+              score: {type: number, description: "The BM25 score, in a search with a text"}
+              distance: {type: [number, "null"], description: "The distance, in a search with a vector"}
+              document: {type: object}
     Entry:
       type: object
       properties: {key: *strings, etag: {type: string}, document: {type: object}}

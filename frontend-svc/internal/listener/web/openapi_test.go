@@ -51,7 +51,7 @@ func TestOpenAPIHasTheFields(t *testing.T) {
 	for name, v := range map[string]any{
 		"Status": serverStatus{}, "Credentials": credentials{}, "Identity": identity{}, "Cluster": rpcclient.Overview{},
 		"Statement": statement{}, "Query": query{}, "Notice": notice{}, "Batch": batch{}, "Operation": operation{},
-		"Collection": collection{}, "Problem": problem{}, "Ingested": ingested{}, "Rejection": rejection{},
+		"Collection": collection{}, "Problem": problem{}, "Ingested": ingested{}, "Rejection": rejection{}, "Search": searchQuery{},
 	} {
 		var want []string
 		for _, f := range reflect.VisibleFields(reflect.TypeOf(v)) {

@@ -111,6 +111,7 @@ var routes = []route{
 		"GET": documentHandler(rpcclient.Get), "PUT": documentHandler(rpcclient.Put),
 		"PATCH": documentHandler(rpcclient.Patch), "DELETE": documentHandler(rpcclient.Delete),
 	}},
+	{"/v1/search/{name}", users, methods{"POST": (*call).serveSearch}},
 	{"/v1/ws", users, methods{"GET": (*call).upgradeToWebSocket}},
 }
 
