@@ -7,6 +7,7 @@ import (
 
 	"nodedb.internal/services/sql/expr/bits"
 	"nodedb.internal/services/sql/expr/enum"
+	"nodedb.internal/services/sql/expr/relevance"
 	"nodedb.internal/services/sql/expr/textsearch"
 	"nodedb.internal/services/sql/expr/vector"
 	"nodedb.internal/services/sql/value"
@@ -153,7 +154,7 @@ func buildRegistry() *registry {
 			r.byName[f.Name] = append(r.byName[f.Name], f)
 		}
 	}
-	for _, d := range unnamedTable {
+	for _, d := range slices.Concat(unnamedTable, relevance.Unnamed) {
 		r.byID[d.ID] = newOverload(d)
 	}
 	for _, f := range invokePlaceholders() {

@@ -13,6 +13,7 @@ import (
 	"nodedb.internal/services/sql/expr/jsonpath"
 	"nodedb.internal/services/sql/expr/number"
 	"nodedb.internal/services/sql/expr/regexp"
+	"nodedb.internal/services/sql/expr/relevance"
 	"nodedb.internal/services/sql/expr/session"
 	"nodedb.internal/services/sql/expr/text"
 	"nodedb.internal/services/sql/expr/textsearch"
@@ -39,7 +40,7 @@ func init() {
 func allTables() [][]fn.Def {
 	return [][]fn.Def{
 		compare.Functions, bits.Functions, sendTable, text.Functions, aggregate.Functions, vector.Functions, uuid.Functions, extension.Functions, enum.Functions, windowTable, datetime.Functions, tochar.Functions, castFuncTable,
-		number.Functions, array.Functions, regexp.Functions, json.Functions, jsonpath.Functions, session.Functions, objectTable,
+		number.Functions, array.Functions, regexp.Functions, json.Functions, jsonpath.Functions, session.Functions, relevance.Functions, objectTable,
 		textsearch.Functions,
 	}
 }

@@ -27,6 +27,7 @@ type Extension struct {
 
 // All lists the extensions, sorted by name.
 var All = []*Extension{
+	{Name: "btree_gin", Version: "1.3", Comment: "support for indexing common datatypes in GIN", Trusted: true},
 	{Name: "moddatetime", Version: "1.0", Comment: "functions for tracking last modification time", functions: modDateTimeFunctions},
 	{Name: "pg_stat_statements", Version: "1.10", Comment: "track planning and execution statistics of all SQL statements executed"},
 	{Name: "pg_trgm", Version: "1.6", Comment: "text similarity measurement and index searching based on trigrams", Trusted: true, functions: textsearch.TrigramFunctions},

@@ -33,6 +33,9 @@ type Ctx struct {
 	// Subquery runs subplan id with Outer as its outer rows. It calls row for each result row until
 	// row returns false.
 	Subquery func(c *Ctx, id int, row func(vals []value.Value) (bool, error)) error
+	// WeightedQuery returns a query of the function search as package bm25 encodes it, weighted with
+	// one of the plan's sources of statistics.
+	WeightedQuery func(source int, query string) (string, error)
 
 	// Stack holds the arguments of the calls in progress. Only package expr uses it.
 	Stack []value.Value
