@@ -19,6 +19,7 @@ import (
 	"nodedb.internal/gateway-svc/internal/sql/ast"
 	"nodedb.internal/gateway-svc/internal/statcache"
 	"nodedb.internal/gateway-svc/internal/stmtstats"
+	"nodedb.internal/gateway-svc/internal/textstats"
 	"nodedb.internal/gateway-svc/internal/txn"
 	"nodedb.internal/services/auth/security"
 	"nodedb.internal/services/base/clock"
@@ -93,6 +94,7 @@ type Gateway struct {
 	onCommitTables atomic.Pointer[onCommitTables]
 
 	statementStats stmtstats.Collector
+	textStats      textstats.Cache
 
 	columnAdders columnAdders
 

@@ -34,11 +34,12 @@ type indexView struct {
 
 // partView is a key column of an index.
 type partView struct {
-	name   string // the name of the index column
-	column uint32 // 0 for an expression
-	expr   *catalog.Expr
-	typ    value.Type
-	class  string // the operator class; empty for the default
+	name      string // the name of the index column
+	column    uint32 // 0 for an expression
+	expr      *catalog.Expr
+	typ       value.Type
+	class     string // the operator class; empty for the default
+	extension string // the extension that provides the operator class, if any
 	// collation is the part's explicit collation, or else inherited, which is the collation of its
 	// column.
 	collation, inherited string
@@ -74,7 +75,7 @@ func viewOf(c *catalog.Collection, ix *catalog.Index) indexView {
 		x.method = k.Names()[0]
 	}
 	for _, p := range ix.Parts {
-		v := partView{column: p.Column, expr: p.Expr, typ: p.Type, class: p.Class, desc: p.Desc, nullsFirst: p.NullsFirst}
+		v := partView{column: p.Column, expr: p.Expr, typ: p.Type, class: p.Class, extension: index.ExtensionOf(ix, &p), desc: p.Desc, nullsFirst: p.NullsFirst}
 		if col := c.Column(p.Column); p.Column != 0 && col != nil {
 			v.name, v.typ, v.inherited = col.Name, col.Type, col.Collation
 		} else if p.Expr != nil {
@@ -205,7 +206,7 @@ func isQualifiedName(s string) bool {
 
 // definition returns the CREATE INDEX statement for the index. If bare is set, the table name is
 // not qualified with its schema.
-func (x *indexView) definition(names expr.Catalog, bare, pretty bool) string {
+func (x *indexView) definition(names *Objects, bare, pretty bool) string {
 	var b strings.Builder
 	b.WriteString("CREATE ")
 	if x.unique {
@@ -225,7 +226,7 @@ func (x *indexView) definition(names expr.Catalog, bare, pretty bool) string {
 			b.WriteString(" COLLATE " + expr.QuoteIdent(p.collation))
 		}
 		if p.class != "" {
-			b.WriteString(" " + expr.QuoteIdent(p.class))
+			b.WriteString(" " + names.qualifierOf(catalog.Extensions.Get(names.snap, p.extension)) + expr.QuoteIdent(p.class))
 		}
 		if p.desc {
 			b.WriteString(" DESC")

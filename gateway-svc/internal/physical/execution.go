@@ -33,6 +33,9 @@ func (x *Execution) begin(ctx context.Context, p *Prepared) {
 		}
 		x.params[i] = value.Value{}
 	}
+	if p.TextStatistics != nil {
+		x.C.WeightedQuery = (&queryWeigher{ctx: ctx, x: x}).weightedQuery
+	}
 	if p.Slots+len(p.CTEs)+len(p.Subplans) == 0 {
 		return
 	}

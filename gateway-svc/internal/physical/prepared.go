@@ -4,6 +4,7 @@ import (
 	"context"
 
 	"nodedb.internal/gateway-svc/internal/sequence"
+	"nodedb.internal/gateway-svc/internal/textstats"
 	"nodedb.internal/services/base/dberr"
 	"nodedb.internal/services/base/panics"
 	"nodedb.internal/services/rpc/rpcclient"
@@ -82,6 +83,8 @@ type Prepared struct {
 	// CTEs holds the plans of the WITH queries that are evaluated once and shared, indexed by
 	// CTERead.Number.
 	CTEs []Node
+	// TextStatistics holds the sources of statistics that the calls of search refer to.
+	TextStatistics []*TextStatistics
 	// Slots is the number of per-execution slots through which nodes pass data, such as lookup keys
 	// and work tables.
 	Slots int
@@ -185,7 +188,8 @@ type Execution struct {
 	// SessionObjects is the session state that the frontend holds. It is nil unless
 	// Prepared.ReadsSessionObjects is set.
 	SessionObjects *rpcclient.SessionObjects
-	Sizes          Sizes // may be nil
+	Sizes          Sizes            // may be nil
+	TextStats      *textstats.Cache // may be nil
 	// Nesting must be set if the plan has Shape.Nests, or if one of its Cascades can reach a trigger.
 	Nesting *Nesting
 

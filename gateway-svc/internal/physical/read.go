@@ -8,6 +8,7 @@ import (
 	"nodedb.internal/services/schema/plan"
 	"nodedb.internal/services/sql/exec"
 	"nodedb.internal/services/sql/expr"
+	"nodedb.internal/services/sql/expr/relevance"
 	"nodedb.internal/services/sql/value"
 )
 
@@ -282,16 +283,16 @@ func Bind(c *expr.Ctx, e expr.Expr) (expr.Expr, error) {
 	if e, err = expr.FoldStable(c, e); err != nil {
 		return nil, err
 	}
-	return e, unknownSetting(c, e)
+	return e, gatewayError(c, e)
 }
 
-// unknownSetting returns the error of a current_setting call that could not be folded. Other
-// failing calls are left to fail when they are evaluated, but this one cannot be, because shards do
-// not know the session's settings.
-func unknownSetting(c *expr.Ctx, e expr.Expr) (err error) {
+// gatewayError returns the error of a call that could not be folded and that only a gateway can make,
+// because it needs the session's settings or text statistics. Other failing calls are left to fail
+// when they are evaluated.
+func gatewayError(c *expr.Ctx, e expr.Expr) (err error) {
 	expr.Walk(e, func(x expr.Expr) bool {
 		if call, ok := x.(*expr.Call); ok && len(call.Args) > 0 && err == nil {
-			if _, named := call.Args[0].(*expr.Const); named && expr.Lookup(call.Func).Name == "current_setting" {
+			if _, named := call.Args[0].(*expr.Const); named && (call.Func == relevance.WeightedQuery || expr.Lookup(call.Func).Name == "current_setting") {
 				_, err = valueOf(c, call)
 			}
 		}

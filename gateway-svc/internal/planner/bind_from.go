@@ -61,6 +61,9 @@ func (b *binder) tableExpr(s *scope, t ast.TableExpr, left []*scopeItem) (logica
 	}
 	defer b.leaveNesting()
 	r, items, lateral, err := b.fromItem(s, t, left)
+	if _, table := r.(*logical.Scan); err == nil && !table { // newScan records tables
+		b.relevance.relations = append(b.relevance.relations, r)
+	}
 	if err == nil && b.defining != nil {
 		err = b.defineItem(s, t, items)
 	}
@@ -167,6 +170,7 @@ func (b *binder) newScan(c *catalog.Collection) *logical.Scan {
 		rc.Table, rc.Attr = c.ID, col.ID
 		r.Out = append(r.Out, rc)
 	}
+	b.relevance.relations = append(b.relevance.relations, r)
 	return r
 }
 

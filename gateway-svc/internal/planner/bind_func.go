@@ -124,6 +124,9 @@ func (b *binder) plainCall(s *scope, e *ast.Func, args []expr.Expr, types []valu
 		return nil, b.unsupportedError(-1, "function returning record called in context that cannot accept type record")
 	}
 	x, err := b.buildCall(&res, args, e.Pos())
+	if err == nil {
+		x, err = b.rewriteRelevance(s, e, x)
+	}
 	if err != nil || !res.Func.RetSet || res.Func.AnyRecord() {
 		return x, err
 	}

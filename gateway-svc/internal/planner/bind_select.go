@@ -137,6 +137,12 @@ func (b *binder) selectQuery(s *scope, q *ast.Select, want []value.Type) (logica
 
 // finishSelect adds row locking, the projection, DISTINCT, ORDER BY and LIMIT on top of r.
 func (b *binder) finishSelect(s *scope, q *ast.Select, r logical.Rel, targets []target, visible int, order []orderItem, distinctOn []expr.Expr) (logical.Rel, error) {
+	fuse, err := b.fuseRankings(q, r, targets, order)
+	if err != nil {
+		return nil, err
+	} else if fuse != nil {
+		r = fuse
+	}
 	inOrder := false // set if locking has already sorted the rows
 	if len(q.Locking) > 0 {
 		if err := b.bindLocking(s, q, r); err != nil {
@@ -187,9 +193,11 @@ func (b *binder) finishSelect(s *scope, q *ast.Select, r logical.Rel, targets []
 	if postponed != nil {
 		postponed.Input, out = out, postponed
 	}
-	out, err := b.bindLimit(s, q, out)
-	if err != nil {
+	if out, err = b.bindLimit(s, q, out); err != nil {
 		return nil, err
+	}
+	if fuse != nil {
+		fuse.Count = fusionCandidates(out.(*logical.Limit))
 	}
 	if visible < len(p.Out) {
 		out = logical.KeepColumns(out, p.Out[:visible])

@@ -43,7 +43,8 @@ type binder struct {
 	// rows holds the fields of the row-valued columns of subqueries, by column ID.
 	rows map[int]*expr.RowCtor
 	// repeated is nil until a subquery is bound that may have to match another one.
-	repeated *subqueryClasses
+	repeated  *subqueryClasses
+	relevance relevanceCalls
 	// needsTemp is set if the session's temporary schema must be created first.
 	needsTemp bool
 	// madeText maps each ROW() field that defaulted to text to its untyped original. paramsReused

@@ -9,6 +9,7 @@ import (
 	"nodedb.internal/gateway-svc/internal/viewdef"
 	"nodedb.internal/services/base/dberr"
 	"nodedb.internal/services/schema/catalog"
+	"nodedb.internal/services/schema/index"
 	"nodedb.internal/services/sql/expr"
 	"nodedb.internal/services/sql/expr/extension"
 	"nodedb.internal/services/sql/value"
@@ -103,6 +104,10 @@ func (b *binder) removeExtensions(p *physical.Prepared, names []string, gone []c
 			views, why = append(views, c), append(why, c.Kind()+" "+b.displayName(c.Schema, c.Name)+" depends on function "+f)
 		} else {
 			b.dropExpressions(p, c, calls)
+			for _, ix := range dropIndexesOfExtensions(p, c, names) {
+				what := "index " + b.displayName(c.Schema, ix.Name)
+				lost, why = append(lost, what), append(why, what+" depends on an operator class of the extension")
+			}
 			for _, col := range b.dropColumnsOfExtensions(p, c, names) {
 				what := "column " + col.Name + " of table " + b.displayName(c.Schema, c.Name)
 				lost, why = append(lost, what), append(why, what+" depends on type "+value.FormatType(col.Type.Bare()))
@@ -130,6 +135,22 @@ func (b *binder) removeExtensions(p *physical.Prepared, names []string, gone []c
 		p.Changes = append(p.Changes, &catalog.Change{Record: new(catalog.Extensions.Drop(name))})
 	}
 	return nil
+}
+
+// dropIndexesOfExtensions drops the indexes of a table that use an operator class of one of the
+// extensions, and returns those that p did not drop already.
+func dropIndexesOfExtensions(p *physical.Prepared, c *catalog.Collection, extensions []string) (dropped []*catalog.Index) {
+	for i := range c.Indexes {
+		ix := &c.Indexes[i]
+		uses := func(k catalog.IndexPart) bool { return slices.Contains(extensions, index.ExtensionOf(ix, &k)) }
+		drops := func(x *catalog.Change) bool {
+			return x.DropIndexes != nil && slices.Contains(x.DropIndexes.Indexes, ix.ID)
+		}
+		if slices.ContainsFunc(ix.Parts, uses) && !slices.ContainsFunc(p.Changes, drops) {
+			p.Changes, dropped = append(p.Changes, &catalog.Change{DropIndexes: &catalog.DropIndexes{Indexes: []catalog.ID{ix.ID}}}), append(dropped, ix)
+		}
+	}
+	return dropped
 }
 
 // dropColumnsOfExtensions drops the columns of a table whose types belong to one of the extensions,

@@ -11,6 +11,7 @@ import (
 	"nodedb.internal/services/schema/index"
 	"nodedb.internal/services/schema/index/kind"
 	"nodedb.internal/services/sql/expr"
+	"nodedb.internal/services/sql/value"
 )
 
 // planCreateIndex plans CREATE INDEX.
@@ -61,7 +62,7 @@ func (b *binder) planCreateIndex(p *physical.Prepared, q *ast.CreateIndex) error
 		labels = append(labels, name)
 		ix.Parts = append(ix.Parts, part)
 	}
-	if err := index.Define(&ix); err != nil {
+	if err := b.defineIndex(&ix); err != nil {
 		return err
 	}
 	if k, ok := index.As[kind.Substituting](&ix); ok && k.Notice(&ix) != "" {
@@ -76,6 +77,27 @@ func (b *binder) planCreateIndex(p *physical.Prepared, q *ast.CreateIndex) error
 		ix.Name = chooseName(c.Name, joinLabels(labels), "idx", func(n string) bool { return b.relationExists(c.Schema, n) })
 	}
 	p.Changes = []*catalog.Change{{CreateIndex: &catalog.CreateIndex{Collection: c.ID, Version: c.Version, Index: ix, IfNotExists: q.IfNotExists}}}
+	return nil
+}
+
+// defineIndex lets the kind of a new index check it, and checks that the extensions of its operator
+// classes exist.
+func (b *binder) defineIndex(ix *catalog.Index) error {
+	if err := index.Define(ix); err != nil {
+		return err
+	}
+	for i := range ix.Parts {
+		p := &ix.Parts[i]
+		name := index.ExtensionOf(ix, p)
+		if name == "" || catalog.Extensions.Get(b.Snapshot, name) != nil {
+			continue
+		}
+		e := b.errorf(-1, dberr.UndefinedObject, "operator class \"%s\" does not exist for access method \"%s\"", p.Class, ix.Method)
+		if p.Class == "" {
+			e = b.errorf(-1, dberr.UndefinedObject, "data type %s has no default operator class for access method \"%s\"", value.FormatType(p.Type.Bare()), ix.Method)
+		}
+		return e.WithHint("It is provided by an extension. Run CREATE EXTENSION %s.", expr.QuoteIdent(name))
+	}
 	return nil
 }
 

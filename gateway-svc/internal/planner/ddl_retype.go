@@ -9,7 +9,6 @@ import (
 	"nodedb.internal/gateway-svc/internal/sql/ast"
 	"nodedb.internal/services/base/dberr"
 	"nodedb.internal/services/schema/catalog"
-	"nodedb.internal/services/schema/index"
 	"nodedb.internal/services/sql/expr"
 )
 
@@ -137,7 +136,7 @@ func (r *retyping) rebindIndex(ix *catalog.Index) (_ bool, err error) {
 	if ix.Where, err = r.rebindExpr(ix.Where, func(e ast.Expr) (*catalog.Expr, error) { return r.indexPredicate(r.now, e) }); err != nil {
 		return false, err
 	}
-	return true, index.Define(ix)
+	return true, r.defineIndex(ix)
 }
 
 func (r *retyping) rebindChecks() error {

@@ -57,6 +57,9 @@ func (b *binder) planExplain(p *physical.Prepared, q *ast.Explain) error {
 	if inner.Root == nil {
 		return b.unsupportedError(-1, "this statement cannot be explained")
 	}
+	if err := b.planTextStatistics(inner); err != nil {
+		return err
+	}
 	// Hide estimates and row counts that could reveal rows which a policy hides. Statistics cover
 	// all rows, and so do the counts of the nodes below a policy.
 	n.Plan, n.Costs, n.Uncounted = inner, n.Costs && !b.security.Binding, b.security.AtGateway

@@ -126,6 +126,9 @@ func (b *binder) finishPlan(p *physical.Prepared) (*physical.Prepared, error) {
 		return nil, err
 	}
 	if p.Root != nil { // a definition reads nothing, so it needs no privileges on its sources
+		if err := b.planTextStatistics(p); err != nil {
+			return nil, err
+		}
 		p.RequiredPrivileges, p.Identities = b.needs, b.identities
 		if !p.Shape.Parts { // with several parts, an error could show old values of a row from another part
 			p.Given = b.given

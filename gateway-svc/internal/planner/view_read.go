@@ -112,7 +112,7 @@ func (b *binder) readView(u *logical.RelationUse) (logical.Rel, []logical.Column
 		cols[i].Table, cols[i].Attr = c.ID, uint32(i+1)
 	}
 	if isBarrier(c) {
-		r = &logical.Limit{Input: r, Offset: &expr.Const{Value: value.NewInt(value.Int8, 0), Typ: int8Type}} // OFFSET 0 keeps conditions from being pushed into the view
+		r = &logical.Limit{Input: r, Offset: &expr.Const{Value: value.NewInt(value.Int8, 0), Typ: int8Type}, Barrier: true} // OFFSET 0 keeps conditions from being pushed into the view
 	}
 	return r, cols, nil
 }

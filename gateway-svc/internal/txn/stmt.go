@@ -83,6 +83,12 @@ type Stmt struct {
 
 var _ physical.Remote = (*Stmt)(nil)
 
+// SeesLatestCommits reports whether the statement sees what a new statement of another session would
+// see: no uncommitted writes, and no older snapshot.
+func (x *Stmt) SeesLatestCommits() bool {
+	return len(x.t.statementCounts()) == 0 && x.s.AsOf == 0 && (x.t.auto || x.t.Snapshot() == 0)
+}
+
 // Statement begins a statement. The caller must call Finish, which also ends its streams.
 func (t *Txn) Statement(ctx context.Context, s Statement) (*Stmt, error) {
 	if t.Failed() {

@@ -8,6 +8,7 @@ import (
 	"unicode"
 
 	"nodedb.internal/services/schema/catalog"
+	"nodedb.internal/services/schema/index"
 	"nodedb.internal/services/schema/usertype"
 	"nodedb.internal/services/sql/expr"
 	"nodedb.internal/services/sql/expr/extension"
@@ -117,7 +118,10 @@ func (j *Authorizer) checkDroppable(c *catalog.Collection, k *catalog.Check) boo
 }
 
 func (j *Authorizer) indexDroppable(c *catalog.Collection, x *catalog.Index) bool {
-	return j.collectionDroppable(c) || j.exprDroppable(x.Where) || slices.ContainsFunc(x.Parts, func(p catalog.IndexPart) bool { return j.exprDroppable(p.Expr) })
+	return j.collectionDroppable(c) || j.exprDroppable(x.Where) || slices.ContainsFunc(x.Parts, func(p catalog.IndexPart) bool {
+		of := catalog.Extensions.Get(j.snap, index.ExtensionOf(x, &p))
+		return j.exprDroppable(p.Expr) || of != nil && j.dropExtension(of) == nil
+	})
 }
 
 // triggerDroppable reports whether a trigger depends on a droppable function, type or column.

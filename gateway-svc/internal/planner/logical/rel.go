@@ -166,6 +166,7 @@ type (
 		Count, Offset expr.Expr
 		KeepsOffset   bool // the rows before the offset are returned too, for a limit further up
 		Doubled       bool // with KeepsOffset, twice as many rows are returned, for a sort further up
+		Barrier       bool // the input is a security barrier view
 	}
 
 	// Distinct keeps the first row for each value of On. A nil On means all columns.

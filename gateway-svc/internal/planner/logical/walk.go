@@ -30,6 +30,8 @@ func Inputs(r Rel) []Rel {
 		return []Rel{r.Input}
 	case *Limit:
 		return []Rel{r.Input}
+	case *Fuse:
+		return []Rel{r.Input}
 	case *Distinct:
 		return []Rel{r.Input}
 	case *SetOp:
@@ -151,6 +153,11 @@ func MapOwnExprs(r Rel, f func(expr.Expr) (expr.Expr, error)) error {
 	case *Limit:
 		one(&r.Count)
 		one(&r.Offset)
+	case *Fuse:
+		one(&r.Count)
+		for i := range r.Rankings {
+			one(&r.Rankings[i].X)
+		}
 	case *Distinct:
 		list(r.On)
 	}

@@ -12,6 +12,13 @@ func (lo *Lowerer) ChooseAccess(r *logical.Scan) (a physical.Access, p *AccessPa
 	p = lo.bestPath(r)
 	lo.Plan.Guards = append(lo.Plan.Guards, p.guards...)
 	a = physical.Access{Kind: p.kind, Index: p.index, Reverse: p.reverse}
+	if p.filter != nil {
+		items, err := lo.compileItems(p.filter, &p.filter.cond)
+		if err != nil {
+			return a, nil, err
+		}
+		a.Items = &items
+	}
 	for i := range p.ranges {
 		r, err := lo.compileKeyRange(&p.ranges[i], p.cols)
 		if err != nil {

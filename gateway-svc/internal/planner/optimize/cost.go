@@ -1,6 +1,7 @@
 package optimize
 
 import (
+	"cmp"
 	"slices"
 
 	"nodedb.internal/gateway-svc/internal/physical"
@@ -53,6 +54,9 @@ func (lo *Lowerer) pathCost(r *logical.Scan, p *AccessPath) (e logical.Estimate)
 	for _, c := range r.Out {
 		lo.opt.memo().origins[c.ID] = origin{r.Collection, c.Attr}
 	}
+	if f := cmp.Or(p.search, p.filter); f != nil {
+		return lo.filteredCost(r, f)
+	}
 	_, all := lo.tableStats(r.Collection)
 	read, spans := lo.estimateEntries(r, p)
 	for i := range p.ranges {
@@ -63,7 +67,7 @@ func (lo *Lowerer) pathCost(r *logical.Scan, p *AccessPath) (e logical.Estimate)
 		}
 	}
 	rest, pushed := p.residualConds(lo, r)
-	filter := lo.estimateSelectivity(rest, logical.ColumnsOf(r))
+	filter := lo.scanSelectivity(r, rest)
 	shards, each := float64(max(1, len(lo.opt.Snapshot.Shards()))), scanCost
 	if p.partition != nil || p.kind == physical.ByKey {
 		shards = min(shards, max(1, spans))

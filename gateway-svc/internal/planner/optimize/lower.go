@@ -92,6 +92,8 @@ func (lo *Lowerer) lowerAsIs(r logical.Rel, need logical.ColumnSet) (Lowered, er
 		return lo.lowerLock(r, need)
 	case *logical.Limit:
 		return lo.lowerLimit(r, need)
+	case *logical.Fuse:
+		return lo.lowerFuse(r, need)
 	case *logical.Distinct:
 		return lo.lowerDistinct(r, need)
 	case *logical.SetOp:

@@ -28,6 +28,10 @@ type AccessPath struct {
 	// rank, if not nil, finds the first rows of the goal. The path itself is then only the alternative
 	// that shards fall back on.
 	rank *ranking
+	// filter replaces the ranges if index has stored items.
+	filter *filtering
+	// search, if not nil, finds the rows through a shadow. As with rank, the path is the alternative.
+	search *filtering
 }
 
 // keyColumn is a column of a key or an index.
@@ -57,7 +61,7 @@ func (r *keyRange) terms() []*term {
 // need no filter. A path with several spans guarantees none, because the whole index is read if
 // there turn out to be too many spans.
 func (p *AccessPath) ExactConds() map[int]bool {
-	if p.rank != nil || len(p.ranges) != 1 || p.kind != physical.ByKey && slices.ContainsFunc(p.ranges[0].parts, isMultiValue) {
+	if p.rank != nil || p.search != nil || len(p.ranges) != 1 || p.kind != physical.ByKey && slices.ContainsFunc(p.ranges[0].parts, isMultiValue) {
 		return nil
 	}
 	done := map[int]bool{}
@@ -128,7 +132,7 @@ func (lo *Lowerer) accessPaths(r *logical.Scan) (all []*AccessPath) {
 			add(AccessPath{kind: physical.ByIndex, index: ix, cols: lo.indexColumns(r, ix), guards: guards})
 		}
 	}
-	return all
+	return lo.withFilteredPaths(r, terms, all)
 }
 
 // termSets returns the sets of terms that a path may use together. The first set has all terms

@@ -130,6 +130,9 @@ func (lo *Lowerer) LowerScan(r *logical.Scan, need logical.ColumnSet) (Lowered, 
 		}
 	}
 	l, err := lo.scanBy(r, need, a, p)
+	if err == nil && p.search != nil {
+		err = lo.useSearch(l.Open.Read, p.search)
+	}
 	if err == nil && len(lo.outer) > 0 {
 		l.Open.Read.Gate, err = lo.compileGate(r)
 	}

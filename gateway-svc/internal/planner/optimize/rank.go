@@ -98,6 +98,10 @@ func (lo *Lowerer) withRankedPaths(r *logical.Scan, others []*AccessPath) []*Acc
 func (lo *Lowerer) rankedCost(r *logical.Scan, p *AccessPath) logical.Estimate {
 	alternative := *p
 	alternative.rank = nil
+	r, onlyHits := withoutOwnScore(r)
+	if onlyHits {
+		alternative.search = nil
+	}
 	e := lo.pathCost(r.WithGoal(logical.Goal{}), &alternative)
 	_, all := lo.tableStats(r.Collection)
 	indexed := all * lo.estimateSelectivity(lo.indexPredicate(r, &AccessPath{index: p.rank.index}), logical.ColumnsOf(r))
@@ -123,7 +127,8 @@ func (lo *Lowerer) useRanking(o *OpenRead) error {
 			term.Args = append(term.Args, &expr.Call{Func: currentSetting, Typ: text, Args: []expr.Expr{&expr.Const{Value: value.NewText(name), Typ: text}}})
 		}
 	}
-	o.Read.Search = &physical.Search{Index: rank.index, Terms: []physical.SearchTerm{term}, Ranked: true}
+	_, onlyHits := withoutOwnScore(o.scan)
+	o.Read.Search = &physical.Search{Index: rank.index, Terms: []physical.SearchTerm{term}, Ranked: true, OnlyHits: onlyHits}
 	lo.Plan.Guards = append(lo.Plan.Guards, rank.guards...)
 	return nil
 }
