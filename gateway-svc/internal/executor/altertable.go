@@ -22,7 +22,7 @@ func (x *execution) applyPlanned(ctx context.Context, changes []*catalog.Change)
 		if err := x.forOldRows(ctx, a); err != nil {
 			return err
 		}
-		if err := x.applyCatalogChanges(ctx, c); err != nil {
+		if err := x.applyWithRoutines(ctx, c); err != nil {
 			return err
 		}
 		if a == nil || before.Collection(a.ID) == nil {
@@ -60,7 +60,7 @@ func (x *execution) forOldRows(ctx context.Context, a *catalog.AlterCollection) 
 			_, err = x.forJob(ctx, set.Using)
 		case col != nil && col.Fill != nil:
 			var e expr.Expr
-			if e, err = x.forJob(ctx, col.Fill); err == nil && expr.VolatilityOf(e) != expr.Volatile {
+			if e, err = x.forJob(ctx, col.Fill); err == nil && expr.VolatilityOf(e) != expr.Volatile && !expr.HasInvoke(e) {
 				col.Fill = nil
 				col.Missing, err = planner.Missing(x.evalContext(ctx, nil), e)
 			}

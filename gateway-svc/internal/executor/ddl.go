@@ -35,7 +35,7 @@ func (x *execution) changeAll(ctx context.Context, p *physical.Prepared) error {
 		}
 		return nil
 	}
-	if len(p.Changes)+len(p.Sequences) > 1 || setsType(p, true) {
+	if len(p.Changes)+len(p.Sequences) > 1 || setsType(p, true) || x.callsRoutinesForRows(p.Changes) {
 		return x.runInTransaction(ctx, all)
 	}
 	return all()

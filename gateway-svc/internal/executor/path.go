@@ -4,6 +4,7 @@ import (
 	"slices"
 
 	"nodedb.internal/gateway-svc/internal/planner"
+	"nodedb.internal/gateway-svc/internal/settings"
 	"nodedb.internal/services/schema/catalog"
 )
 
@@ -23,7 +24,7 @@ func (v *sessionView) NamedPath() []string {
 }
 
 func (v *sessionView) eachNamed(f func(schema string)) {
-	eachName(v.getSetting("search_path"), func(name string) {
+	settings.EachName(v.getSetting("search_path"), func(name string) {
 		if name == "$user" {
 			name = v.User()
 		}

@@ -108,34 +108,6 @@ func (v *sessionView) TransactionID() int64 {
 	return clock.Now().UnixMicro()
 }
 
-// eachName calls f for each name in a comma-separated list of quoted or unquoted names. It does not
-// allocate for typical names.
-func eachName(s string, f func(string)) {
-	for i := 0; i < len(s); {
-		switch {
-		case s[i] == ',' || s[i] == ' ' || s[i] == '\t' || s[i] == '\n':
-			i++
-		case s[i] == '"':
-			end := i + 1
-			for end < len(s) && (s[end] != '"' || strings.HasPrefix(s[end:], `""`)) {
-				if s[end] == '"' {
-					end++
-				}
-				end++
-			}
-			f(strings.ReplaceAll(s[i+1:end], `""`, `"`))
-			i = end + 1
-		default:
-			end := strings.IndexByte(s[i:], ',')
-			if end < 0 {
-				end = len(s) - i
-			}
-			f(strings.ToLower(strings.TrimSpace(s[i : i+end])))
-			i += end
-		}
-	}
-}
-
 // Setting returns a setting as SHOW prints it.
 func (v *sessionView) Setting(name string) (string, bool) {
 	lower := strings.ToLower(name)

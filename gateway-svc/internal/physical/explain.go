@@ -299,7 +299,9 @@ func KeyText(k expr.SortKey) string {
 // AggText renders an aggregate call.
 func AggText(c *expr.AggCall) string {
 	name := "aggregate"
-	if f := expr.Lookup(c.Func); f != nil {
+	if c.Steps != nil {
+		name = c.Steps.Name
+	} else if f := expr.Lookup(c.Func); f != nil {
 		name = f.Name
 	}
 	var args []string

@@ -274,6 +274,10 @@ func Bind(c *expr.Ctx, e expr.Expr) (expr.Expr, error) {
 			}
 		case *expr.Subquery:
 			return valueOf(c, x)
+		case *expr.Call:
+			if x.Invoke != nil {
+				return valueOf(c, x)
+			}
 		}
 		return x, nil
 	})

@@ -26,6 +26,8 @@ type Entry struct {
 	valid atomic.Uint64
 	// types is the TypesStamp of that catalog. A change to any type invalidates all plans.
 	types any
+	// routines is like types, for functions and procedures.
+	routines catalog.RoutinesStamp
 	// planSize is the estimated memory of one of the plans, in bytes.
 	planSize int
 }
@@ -37,7 +39,7 @@ type guarded struct {
 
 // NewEntry returns a cache entry for a plan that was built from the catalog snapshot snap.
 func NewEntry(p *physical.Prepared, snap *catalog.Snapshot, basis ...statcache.Basis) *Entry {
-	e := &Entry{Plan: p, Basis: basis, types: snap.TypesStamp()}
+	e := &Entry{Plan: p, Basis: basis, types: snap.TypesStamp(), routines: snap.RoutinesStamp()}
 	e.valid.Store(snap.Version)
 	return e
 }
@@ -98,7 +100,7 @@ func (e *Entry) Valid(snap *catalog.Snapshot) bool {
 	if e.valid.Load() == snap.Version {
 		return true
 	}
-	if e.types != snap.TypesStamp() {
+	if e.types != snap.TypesStamp() || e.routines != snap.RoutinesStamp() {
 		return false
 	}
 	for _, t := range e.Plan.Tables {

@@ -69,7 +69,7 @@ func Action(snap *catalog.Snapshot, r catalog.Reference, action catalog.RefActio
 		a.InPlace = u
 		u.Checks, err = b.rowChecks(c, u.Source.Columns)
 	}
-	a.RequiredPrivileges, a.RowByRow = b.needs, a.Triggers != nil || b.callsRoutine
+	a.RequiredPrivileges, a.RowByRow = b.needs, a.Triggers != nil || b.callsRoutine()
 	return a, err
 }
 

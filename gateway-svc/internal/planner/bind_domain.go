@@ -72,6 +72,9 @@ func (b *binder) typeRules(t *catalog.Type, budget *int) (rules []expr.Rule, err
 	}
 	for _, k := range checks {
 		r, err := domainRule(t, k)
+		if err == nil && !b.routines.storing {
+			r.Cond, err = b.withCurrentRoutines(r.Cond)
+		}
 		if err != nil {
 			return nil, err
 		}

@@ -205,6 +205,11 @@ func (b *binder) columnRef(s *scope, e *ast.ColumnRef) (expr.Expr, error) {
 		return nil, b.errorf(e.Pos(), dberr.SyntaxError, "row expansion via \"*\" is not supported here")
 	}
 	x, err := b.resolveColumnRef(s, e.Parts, e.Pos())
+	if x == nil && b.routines.parameters != nil && b.inViews == 0 {
+		if param, _ := b.resolveColumnRef(b.routines.parameters, e.Parts, e.Pos()); param != nil {
+			return param, nil
+		}
+	}
 	if err != nil || x != nil {
 		return x, err
 	}

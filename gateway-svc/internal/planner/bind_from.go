@@ -266,7 +266,7 @@ func (b *binder) funcTable(s *scope, t *ast.FuncTable, left []*scopeItem) (logic
 			defs = t.Defs
 		}
 		fn, ok := f.Func.(*ast.Func)
-		around.sets = &setCalls{}
+		around.sets, b.routines.inFrom = &setCalls{}, fn
 		x, err := b.bindExpr(around, f.Func)
 		if err != nil {
 			return nil, nil, false, err
@@ -278,7 +278,14 @@ func (b *binder) funcTable(s *scope, t *ast.FuncTable, left []*scopeItem) (logic
 		if name == "" {
 			name = fname
 		}
-		if c, cols, err := b.defineColumns(x, defs, startOffset(f.Func)); err != nil {
+		column := fname
+		if len(t.Funcs) == 1 {
+			column = name
+		}
+		if len(around.sets.calls) > 0 && expr.InvokeOf(x) != nil {
+			return nil, nil, false, b.errorf(startOffset(f.Func), dberr.FeatureNotSupported, "set-returning functions must appear at top level of FROM")
+		}
+		if c, cols, err := b.defineColumns(x, defs, column, startOffset(f.Func)); err != nil {
 			return nil, nil, false, err
 		} else if c != nil {
 			r.Calls = append(r.Calls, c)
@@ -349,7 +356,7 @@ func (b *binder) funcTable(s *scope, t *ast.FuncTable, left []*scopeItem) (logic
 	if err := b.applyAlias(it, &t.Alias, name); err != nil {
 		return nil, nil, false, err
 	}
-	it.scalar = len(r.Added) == 1 && len(declared) == 0 && r.Added[0].Type.Kind != value.Record
+	it.scalar = len(r.Added) == 1 && (len(declared) == 0 || r.Calls[0].Invoke != nil && !r.Calls[0].Invoke.Expand) && r.Added[0].Type.Kind != value.Record
 	return out, []*scopeItem{it}, lateral, nil
 }
 
@@ -376,9 +383,13 @@ func expandUnnest(t *ast.FuncTable) *ast.FuncTable {
 }
 
 // defineColumns returns the call of a function that returns records, and the columns that the
-// statement defines for it. The call is nil if x is not such a call.
-func (b *binder) defineColumns(x expr.Expr, defs []ast.ColumnDef, offset int) (*expr.Call, []catalog.Column, error) {
+// statement defines for it. The call is nil if x is not such a call, nor that of a user-defined function.
+// column names the result of a user-defined function that does not return a row.
+func (b *binder) defineColumns(x expr.Expr, defs []ast.ColumnDef, column string, offset int) (*expr.Call, []catalog.Column, error) {
 	c, ok := x.(*expr.Call)
+	if ok && c.Invoke != nil {
+		return b.routineInFrom(c, defs, column, offset)
+	}
 	if !ok || !expr.Lookup(c.Func).AnyRecord() {
 		if len(defs) > 0 && x.Type() == value.Of(value.Record) && (!ok || len(expr.Lookup(c.Func).Columns) == 0) {
 			return nil, nil, b.unsupportedError(defs[0].Pos(), "a column definition list is not supported for this function").
@@ -389,28 +400,40 @@ func (b *binder) defineColumns(x expr.Expr, defs []ast.ColumnDef, offset int) (*
 		}
 		return nil, nil, nil
 	}
-	if len(defs) == 0 {
-		return nil, nil, b.errorf(offset, dberr.SyntaxError, "a column definition list is required for functions returning \"record\"")
+	cols, err := b.definedColumns(defs, offset)
+	if err != nil {
+		return nil, nil, err
 	}
-	if len(defs) > maxColumns {
-		return nil, nil, b.errorf(defs[0].Pos(), dberr.TooManyColumns, "column definition lists can have at most %d entries", maxColumns)
-	}
-	cols, names, types := make([]catalog.Column, len(defs)), make([]string, len(defs)), make([]value.Type, len(defs))
-	for i := range defs {
-		if slices.Contains(names[:i], defs[i].Name) {
-			return nil, nil, b.errorf(-1, dberr.DuplicateColumn, "column name \"%s\" specified more than once", defs[i].Name)
-		}
-		col, err := b.declaredType(defs[i].Type)
-		if err != nil {
-			return nil, nil, err
-		}
-		col.Name = defs[i].Name
-		cols[i], names[i], types[i] = col, col.Name, col.Type
+	names, types := make([]string, len(cols)), make([]value.Type, len(cols))
+	for i := range cols {
+		names[i], types[i] = cols[i].Name, cols[i].Type
 	}
 	row := value.NewNamedRecord(names, types, make([]value.Value, len(defs)))
 	d := *c
 	d.Args = append(c.Args[:len(c.Args):len(c.Args)], &expr.Const{Value: row, Typ: value.Of(value.Record)})
 	return &d, cols, nil
+}
+
+// definedColumns resolves a column definition list.
+func (b *binder) definedColumns(defs []ast.ColumnDef, offset int) (cols []catalog.Column, _ error) {
+	if len(defs) == 0 {
+		return nil, b.errorf(offset, dberr.SyntaxError, "a column definition list is required for functions returning \"record\"")
+	}
+	if len(defs) > maxColumns {
+		return nil, b.errorf(defs[0].Pos(), dberr.TooManyColumns, "column definition lists can have at most %d entries", maxColumns)
+	}
+	for i := range defs {
+		if slices.ContainsFunc(cols, func(c catalog.Column) bool { return c.Name == defs[i].Name }) {
+			return nil, b.errorf(-1, dberr.DuplicateColumn, "column name \"%s\" specified more than once", defs[i].Name)
+		}
+		col, err := b.declaredType(defs[i].Type)
+		if err != nil {
+			return nil, err
+		}
+		col.Name = defs[i].Name
+		cols = append(cols, col)
+	}
+	return cols, nil
 }
 
 // outNames maps functions that have a named output column to that name. For these functions, an

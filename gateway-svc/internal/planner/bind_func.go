@@ -6,6 +6,7 @@ import (
 	"nodedb.internal/gateway-svc/internal/planner/logical"
 	"nodedb.internal/gateway-svc/internal/sql/ast"
 	"nodedb.internal/services/base/dberr"
+	"nodedb.internal/services/schema/catalog"
 	"nodedb.internal/services/sql/expr"
 	"nodedb.internal/services/sql/value"
 )
@@ -29,6 +30,17 @@ type setCalls struct {
 
 // bindCall binds a function call: plain, aggregate or set-returning.
 func (b *binder) bindCall(s *scope, e *ast.Func) (expr.Expr, error) {
+	switch candidates, err := b.routinesOnPath(e.Schema, e.Name); {
+	case err != nil:
+		return nil, b.withPosition(err, e.Pos())
+	case len(candidates) > 0 && e.Syntax == ast.PlainCall:
+		return b.bindRoutineCall(s, e, candidates)
+	}
+	return b.bindBuiltinCall(s, e)
+}
+
+// bindBuiltinCall binds a call that cannot refer to a user-defined function.
+func (b *binder) bindBuiltinCall(s *scope, e *ast.Func) (expr.Expr, error) {
 	if err := b.checkCallable(e); err != nil {
 		return nil, err
 	}
@@ -41,17 +53,28 @@ func (b *binder) bindCall(s *scope, e *ast.Func) (expr.Expr, error) {
 	agg := expr.IsAggregate(e.Name)
 	inner := s
 	if agg {
-		c := *s
-		c.inAgg, c.sets, c.windows = true, nil, nil
-		inner = &c
+		inner = s.inAggregate()
 	}
-	args, types, shape, err := b.bindArguments(inner, e)
+	c, err := b.bindArguments(inner, e)
 	if err != nil {
 		return nil, err
 	}
 	if agg {
-		return b.bindAggregate(s, inner, e, args, types, shape)
+		return b.bindAggregate(s, inner, &c)
 	}
+	return b.builtinCall(s, &c)
+}
+
+// inAggregate returns the scope for the arguments of an aggregate.
+func (s *scope) inAggregate() *scope {
+	c := *s
+	c.inAgg, c.sets, c.windows = true, nil, nil
+	return &c
+}
+
+// builtinCall returns the call of a built-in function that is not an aggregate.
+func (b *binder) builtinCall(s *scope, c *boundCall) (expr.Expr, error) {
+	e, args, types, shape := c.Func, c.args, c.types, c.shape
 	if e.Star {
 		if _, err := expr.ResolveFunc(e.Name, nil, shape); err != nil {
 			return nil, b.withPosition(err, e.Pos())
@@ -67,24 +90,54 @@ func (b *binder) bindCall(s *scope, e *ast.Func) (expr.Expr, error) {
 	return b.plainCall(s, e, args, types, shape)
 }
 
+// boundCall is a call whose arguments are bound.
+type boundCall struct {
+	*ast.Func
+	args  []expr.Expr
+	types []value.Type
+	shape expr.CallShape
+	// routine and match are set if the call has been resolved to a user-defined routine.
+	routine *catalog.Routine
+	match   expr.Resolution
+}
+
 // bindArguments binds the arguments of a call.
-func (b *binder) bindArguments(s *scope, e *ast.Func) (args []expr.Expr, types []value.Type, shape expr.CallShape, err error) {
-	args = make([]expr.Expr, len(e.Args))
-	types = make([]value.Type, len(e.Args))
-	shape.Variadic = e.Variadic
+func (b *binder) bindArguments(s *scope, e *ast.Func) (c boundCall, err error) {
+	c = boundCall{Func: e, args: make([]expr.Expr, len(e.Args)), types: make([]value.Type, len(e.Args))}
+	c.shape.Variadic = e.Variadic
 	for i, a := range e.Args {
 		if n, ok := a.(*ast.NamedArg); ok {
-			shape.Names = append(shape.Names, n.Name)
+			c.shape.Names = append(c.shape.Names, n.Name)
 			a = n.X
-		} else if len(shape.Names) > 0 {
-			return nil, nil, shape, b.errorf(startOffset(a), dberr.SyntaxError, "positional argument cannot follow named argument")
+		} else if len(c.shape.Names) > 0 {
+			return c, b.errorf(startOffset(a), dberr.SyntaxError, "positional argument cannot follow named argument")
 		}
-		if args[i], err = b.bindExpr(s, a); err != nil {
-			return nil, nil, shape, err
+		if c.args[i], err = b.bindExpr(s, a); err != nil {
+			return c, err
 		}
-		types[i] = args[i].Type()
+		c.types[i] = c.args[i].Type()
 	}
-	return args, types, shape, nil
+	return c, nil
+}
+
+// refuseAggregateSyntax returns an error if the call of a plain function has a clause of an aggregate.
+func (b *binder) refuseAggregateSyntax(e *ast.Func) error {
+	clause := ""
+	switch {
+	case e.Star:
+		clause = e.Name + "(*)"
+	case e.Distinct:
+		clause = "DISTINCT"
+	case e.WithinGroup:
+		clause = "WITHIN GROUP"
+	case len(e.OrderBy) > 0:
+		clause = "ORDER BY"
+	case e.Filter != nil:
+		clause = "FILTER"
+	default:
+		return nil
+	}
+	return b.errorf(e.Pos(), dberr.WrongObjectType, "%s specified, but %s is not an aggregate function", clause, e.Name)
 }
 
 func (b *binder) plainCall(s *scope, e *ast.Func, args []expr.Expr, types []value.Type, shape expr.CallShape) (expr.Expr, error) {
@@ -108,16 +161,10 @@ func (b *binder) plainCall(s *scope, e *ast.Func, args []expr.Expr, types []valu
 	if last := len(args) - 1; res.Spread && args[last].Type().Kind != value.Array {
 		return nil, b.errorf(startOffset(e.Args[last]), dberr.DatatypeMismatch, "VARIADIC argument must be an array")
 	}
-	switch {
-	case e.Distinct:
-		return nil, b.errorf(e.Pos(), dberr.WrongObjectType, "DISTINCT specified, but %s is not an aggregate function", e.Name)
-	case e.WithinGroup:
-		return nil, b.errorf(e.Pos(), dberr.WrongObjectType, "WITHIN GROUP specified, but %s is not an aggregate function", e.Name)
-	case len(e.OrderBy) > 0:
-		return nil, b.errorf(e.Pos(), dberr.WrongObjectType, "ORDER BY specified, but %s is not an aggregate function", e.Name)
-	case e.Filter != nil:
-		return nil, b.errorf(e.Pos(), dberr.WrongObjectType, "FILTER specified, but %s is not an aggregate function", e.Name)
-	case res.Func.Kind == expr.KindWindow:
+	if err := b.refuseAggregateSyntax(e); err != nil {
+		return nil, err
+	}
+	if res.Func.Kind == expr.KindWindow {
 		return nil, b.errorf(e.Pos(), dberr.WrongObjectType, "window function %s requires an OVER clause", e.Name)
 	}
 	if res.Func.AnyRecord() && s.clause != clauseFunctionFrom {
@@ -282,7 +329,8 @@ func (b *binder) bindAggregateClauses(inner *scope, e *ast.Func) (c aggregateCla
 
 // bindAggregate adds an aggregate call, whose arguments were bound in inner, to the query that it
 // belongs to. That is s, unless the arguments and clauses name only columns of enclosing queries.
-func (b *binder) bindAggregate(s, inner *scope, e *ast.Func, args []expr.Expr, types []value.Type, shape expr.CallShape) (expr.Expr, error) {
+func (b *binder) bindAggregate(s, inner *scope, bound *boundCall) (expr.Expr, error) {
+	e, args := bound.Func, bound.args
 	clauses, err := b.bindAggregateClauses(inner, e)
 	if err != nil {
 		return nil, err
@@ -306,7 +354,7 @@ func (b *binder) bindAggregate(s, inner *scope, e *ast.Func, args []expr.Expr, t
 	}
 	s.correlated = s.correlated || inner.correlated
 	markCorrelated(s, at)
-	call, err := b.aggregateCall(e, args, types, shape, clauses)
+	call, err := b.aggregateCall(bound, clauses)
 	if err != nil {
 		return nil, err
 	}
@@ -324,7 +372,27 @@ func encloses(outer, inner *scope) bool {
 }
 
 // aggregateCall resolves the function of an aggregate call whose arguments and clauses are bound.
-func (b *binder) aggregateCall(e *ast.Func, args []expr.Expr, types []value.Type, shape expr.CallShape, clauses aggregateClauses) (call expr.AggCall, err error) {
+func (b *binder) aggregateCall(c *boundCall, clauses aggregateClauses) (call expr.AggCall, err error) {
+	if c.routine != nil {
+		call, err = b.definedAggregateCall(c)
+	} else {
+		call, err = b.builtinAggregateCall(c, clauses)
+	}
+	if err == nil && !c.WithinGroup {
+		call.OrderBy, err = b.aggOrder(c.Func, clauses.order, call.Args)
+	}
+	call.Distinct, call.Filter = c.Distinct, clauses.filter
+	for i := 0; c.Distinct && i < len(call.Args) && err == nil; i++ {
+		if t := call.Args[i].Type(); !value.Orderable(t) && t.Kind != value.Unknown {
+			err = b.errorf(startOffset(c.Args[i]), dberr.UndefinedFunction, "could not identify an equality operator for type %s", value.FormatType(t))
+		}
+	}
+	return call, err
+}
+
+// builtinAggregateCall returns the call of a built-in aggregate, with the order of WITHIN GROUP.
+func (b *binder) builtinAggregateCall(c *boundCall, clauses aggregateClauses) (call expr.AggCall, err error) {
+	e, args, types, shape := c.Func, c.args, c.types, c.shape
 	shape.Kind = expr.KindAggregate
 	var order []expr.SortKey
 	if e.WithinGroup {
@@ -358,22 +426,13 @@ func (b *binder) aggregateCall(e *ast.Func, args []expr.Expr, types []value.Type
 	if !ok {
 		return call, b.unsupportedError(e.Pos(), "aggregate %s is not supported", e.Name)
 	}
-	call = expr.AggCall{Func: built.Func, Args: built.Args, Distinct: e.Distinct, Filter: clauses.filter, Typ: built.Typ}
+	call = expr.AggCall{Func: built.Func, Args: built.Args, Typ: built.Typ}
 	if e.WithinGroup {
 		n := len(call.Args) - len(order)
 		for i := range order {
 			order[i].X = call.Args[n+i]
 		}
 		call.Args, call.OrderBy = call.Args[:n], order
-	} else if call.OrderBy, err = b.aggOrder(e, clauses.order, call.Args); err != nil {
-		return call, err
-	}
-	if e.Distinct {
-		for i, a := range call.Args {
-			if !value.Orderable(a.Type()) && a.Type().Kind != value.Unknown {
-				return call, b.errorf(startOffset(e.Args[i]), dberr.UndefinedFunction, "could not identify an equality operator for type %s", value.FormatType(a.Type()))
-			}
-		}
 	}
 	return call, nil
 }

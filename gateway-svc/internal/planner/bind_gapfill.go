@@ -45,10 +45,11 @@ func (b *binder) seriesCall(s *scope, e *ast.Func) (expr.Expr, error) {
 	inner := s.inWindow(e.Name)
 	inner.inFill = true
 	defer func() { s.correlated = s.correlated || inner.correlated }()
-	args, types, shape, err := b.bindArguments(inner, e)
+	bound, err := b.bindArguments(inner, e)
 	if err != nil {
 		return nil, err
 	}
+	args, types, shape := bound.args, bound.types, bound.shape
 	if e.Name == expr.GapfillName {
 		if err := b.settleBucketOrigin(e, args, types, shape); err != nil {
 			return nil, err

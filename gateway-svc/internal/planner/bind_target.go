@@ -30,6 +30,8 @@ func (b *binder) rowOf(x expr.Expr) *expr.RowCtor {
 	switch x := x.(type) {
 	case *expr.RowCtor:
 		return x
+	case *expr.Call:
+		return outputRow(x)
 	case *expr.Case:
 		if row, ok := x.Else.(*expr.RowCtor); ok && len(x.Whens) == 1 {
 			return row // the whole row of an outer join, whose fields are NULL whenever the row is

@@ -25,12 +25,18 @@ func (b *binder) bindWindowCall(s *scope, e *ast.Func) (expr.Expr, error) {
 	}
 	inner := s.inWindow("window function calls")
 	defer func() { s.correlated = s.correlated || inner.correlated }()
-	args, types, shape, err := b.bindArguments(inner, e)
+	c, err := b.bindArguments(inner, e)
 	if err != nil {
 		return nil, err
 	}
+	return b.windowCall(s, inner, &c, expr.IsAggregate(e.Name))
+}
+
+// windowCall adds a call with OVER, whose arguments were bound in inner, to the query of s.
+func (b *binder) windowCall(s, inner *scope, bound *boundCall, aggregate bool) (_ expr.Expr, err error) {
 	var call expr.WindowCall
-	if expr.IsAggregate(e.Name) {
+	e := bound.Func
+	if aggregate {
 		switch {
 		case e.WithinGroup:
 			return nil, b.unsupportedError(e.Pos(), "OVER is not supported for ordered-set aggregate %s", e.Name)
@@ -41,10 +47,10 @@ func (b *binder) bindWindowCall(s *scope, e *ast.Func) (expr.Expr, error) {
 		}
 		var clauses aggregateClauses
 		if clauses, err = b.bindAggregateClauses(inner, e); err == nil {
-			call.AggCall, err = b.aggregateCall(e, args, types, shape, clauses)
+			call.AggCall, err = b.aggregateCall(bound, clauses)
 		}
 	} else {
-		call.AggCall, err = b.windowFunction(e, args, types, shape)
+		call.AggCall, err = b.windowFunction(e, bound.args, bound.types, bound.shape)
 	}
 	if err != nil {
 		return nil, err

@@ -60,8 +60,7 @@ type binder struct {
 	showsKept bool
 	// callsOnce becomes Prepared.Once.
 	callsOnce bool
-	// callsRoutine is set if the plan calls a user-defined function, and callsVolatile if a VOLATILE one.
-	callsRoutine, callsVolatile bool
+	routines  routineCalls
 	// lockedReads is set if any read takes row locks.
 	lockedReads bool
 	parts       *parts // nil unless WITH has data-modifying statements
@@ -92,7 +91,7 @@ type binder struct {
 
 // newBinder returns a binder for one statement, whose SQL is text.
 func newBinder(c *Context, text string) *binder {
-	b := &binder{Context: c, text: text}
+	b := &binder{Context: c, text: text, routines: routineCalls{session: c}}
 	b.opt.Inputs = optimize.Inputs{
 		Snapshot: c.Snapshot, ReadAt: c.ReadAt, Stats: c.Stats, Params: c.Params,
 		WrittenOrder: c.WrittenOrder, LookupKeys: c.LookupKeys, Text: b, Security: &b.security, Meter: c.Meter,

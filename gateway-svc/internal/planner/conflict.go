@@ -293,11 +293,10 @@ func (b *binder) rowChecks(c *catalog.Collection, ids []uint32) ([]plan.RowCheck
 		}
 	}
 	for i := range c.Checks {
-		e, err := decodeStored(&c.Checks[i].Expr)
+		e, err := b.loadStored(&c.Checks[i].Expr)
 		if err != nil {
 			return nil, err
 		}
-		b.needCalls(e)
 		out = append(out, plan.RowCheck{Name: c.Checks[i].Name, Expr: expr.MapColumns(e, func(id int) int { return pos[id] })})
 	}
 	return out, nil

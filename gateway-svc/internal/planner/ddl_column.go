@@ -63,13 +63,16 @@ func (b *binder) addColumn(p *physical.Prepared, c *catalog.Collection, a *ast.A
 		return out, err
 	}
 	e, err := decodeStored(given)
+	if err == nil {
+		e, err = b.expandForJob(e)
+	}
 	if err != nil {
 		return nil, err
 	}
 	if expr.VolatilityOf(e) == expr.Immutable {
 		col.Missing, err = Missing(&expr.Ctx{}, e)
 	} else {
-		col.Fill = &catalog.Fill{Bound: given.Bound}
+		col.Fill = &catalog.Fill{Bound: expr.Append(nil, e)}
 	}
 	return out, err
 }

@@ -138,7 +138,7 @@ func (b *binder) bindCheck(coll *catalog.Collection, k pendingCheck, taken func(
 	if x, err = b.coerceToBool(x, "CHECK", startOffset(k.x)); err != nil {
 		return catalog.Check{}, err
 	}
-	if expr.IsVolatile(x) {
+	if callsVolatileBuiltin(x) {
 		return catalog.Check{}, b.unsupportedError(startOffset(k.x), "volatile functions are not supported in check constraints")
 	}
 	if x, err = expr.Fold(x); err != nil {
@@ -149,6 +149,17 @@ func (b *binder) bindCheck(coll *catalog.Collection, k pendingCheck, taken func(
 		name = chooseName(coll.Name, onlyColumn(coll, x), "check", taken)
 	}
 	return catalog.Check{Name: name, Expr: *b.toStoredExpr(x, k.x)}, nil
+}
+
+// callsVolatileBuiltin reports whether x is volatile for another reason than a user-defined function.
+// Those are volatile unless declared otherwise, so checks must accept them.
+func callsVolatileBuiltin(x expr.Expr) (found bool) {
+	expr.Walk(x, func(x expr.Expr) bool {
+		c, ok := x.(*expr.Call)
+		found = found || ok && c.Invoke == nil && expr.Lookup(c.Func).Volatility == expr.Volatile
+		return !found
+	})
+	return found
 }
 
 // onlyColumn returns the name of the column that x refers to, or "" unless there is exactly one.

@@ -62,6 +62,9 @@ func (b *binder) dropAll(p *physical.Prepared, set *dropSet, cascade bool) error
 		return err
 	}
 	if !cascade {
+		if why := b.callersOutside(set); len(why) > 0 {
+			return b.dependentsError("", nil, why)
+		}
 		if d := b.typeDropOf(set.types, gone); len(d.dropped) > 0 {
 			return b.dependentsError("", nil, d.why)
 		}
@@ -90,5 +93,5 @@ func dropsRecord(p *physical.Prepared, e catalog.Entity) bool {
 
 // displayEntity returns the type and the name of an entity as messages show them.
 func (b *binder) displayEntity(e catalog.Entity) string {
-	return e.Type + " " + b.displayName(e.Schema, e.Name)
+	return e.Type + " " + b.displayName(e.Schema, e.Name) + b.revealTypes(e.InputTypes())
 }

@@ -139,15 +139,19 @@ func (b *binder) addDependentViews(d *typeDrop, gone []catalog.ID) {
 			for _, v := range b.Snapshot.Viewing(u.Table.ID, u.Column.ID) {
 				add(v, u.String())
 			}
+			for _, e := range b.routinesUsingColumn(u.Table, u.Column) {
+				d.entities = append(d.entities, e)
+				d.addDependent(b.displayEntity(e), u.String())
+			}
 		}
 	}
 	for _, e := range b.Snapshot.Dependents(slices.Concat(d.views, d.types)...) {
-		switch on := e.On.Type + " " + expr.QuoteIdent(e.On.Name); {
+		switch on := e.On.Type + " " + expr.QuoteIdent(e.On.Name) + b.revealTypes(e.On.InputTypes()); {
 		case e.Collection != nil:
 			add(e.Collection, on)
 		case !slices.Contains(gone, e.ID):
 			d.entities = append(d.entities, e.Entity)
-			d.addDependent(e.Type+" "+expr.QuoteIdent(e.Name), on)
+			d.addDependent(b.displayEntity(e.Entity), on)
 		}
 	}
 }
@@ -207,6 +211,8 @@ func (b *binder) dropTypes(p *physical.Prepared, d *typeDrop) error {
 			b.dropPolicies(nil, func(p *catalog.Policy) bool { return p.ID == u.Policy.ID })
 		case u.Type != nil && u.Check != nil:
 			dropDomainCheck(rest[u.Type.ID], u.Check.Name)
+		case u.Type != nil && u.Default:
+			rest[u.Type.ID].Columns[0].Default = nil
 		case u.Type != nil:
 			dropField(rest[u.Type.ID], u.Column.Name)
 		case u.Index != nil:

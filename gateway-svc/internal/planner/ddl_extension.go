@@ -25,7 +25,7 @@ func (b *binder) planCreateExtension(p *physical.Prepared, q *ast.CreateExtensio
 	known, there := extension.Named(q.Name), catalog.Extensions.Get(b.Snapshot, q.Name) != nil
 	switch {
 	case q.Name == plpgsql && q.IfNotExists:
-		addWarning(p, dberr.Warning, `extension "plpgsql" is skipped: functions are not supported`)
+		addNotice(p, dberr.DuplicateObject, "extension \"plpgsql\" already exists, skipping")
 		return nil
 	case known == nil:
 		var names []string

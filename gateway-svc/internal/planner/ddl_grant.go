@@ -4,11 +4,11 @@ import (
 	"slices"
 	"strings"
 
+	"nodedb.internal/gateway-svc/internal/routinedef"
 	"nodedb.internal/gateway-svc/internal/sql/ast"
 	"nodedb.internal/services/auth/grant"
 	"nodedb.internal/services/base/dberr"
 	"nodedb.internal/services/schema/catalog"
-	"nodedb.internal/services/sql/expr"
 	"nodedb.internal/services/sql/value"
 )
 
@@ -96,7 +96,11 @@ func (b *binder) grantedOn(q *ast.Grant, i int) (_ []catalog.Object, err error) 
 	case kind == catalog.TypeObject:
 		o, err = b.grantedType(n, q.Type)
 	case kind == catalog.FunctionObject:
-		o, err = b.grantedFunction(n, q.Arguments[i], q.Type)
+		r, err := b.findRoutine(&q.Routines[i], q.Type)
+		if err != nil {
+			return nil, err
+		}
+		o = r.Object()
 	default:
 		o, err = b.grantedRelation(n, kind)
 	}
@@ -123,7 +127,7 @@ func (b *binder) allInSchema(name string, of ast.ObjectType) (all []catalog.Obje
 		return nil, b.errorf(-1, dberr.InsufficientPrivilege, "permission denied for schema %s", name)
 	}
 	for _, t := range grant.Securables(b.Snapshot) {
-		if t.Schema == name && t.Kind == grantKinds[of] {
+		if t.Schema == name && t.Kind == grantKinds[of] && (t.Routine == nil || routinedef.IsNamedBy(t.Routine, of)) {
 			all = append(all, t.Object)
 		}
 	}
@@ -164,39 +168,6 @@ func (b *binder) grantedType(n *ast.Name, as ast.ObjectType) (none catalog.Objec
 		return none, b.unsupportedError(-1, "privileges on built-in types and on row types cannot be changed")
 	}
 	return t.Object(), nil
-}
-
-// grantedFunction finds a built-in function. If arguments is nil, it matches by name only.
-func (b *binder) grantedFunction(n *ast.Name, arguments []*ast.TypeName, as ast.ObjectType) (none catalog.Object, _ error) {
-	var types []value.Type
-	var names []string
-	for _, a := range arguments {
-		t, err := b.typeName(a)
-		if err != nil {
-			return none, err
-		}
-		types, names = append(types, t), append(names, value.FormatType(t))
-	}
-	var found []*expr.Overload
-	for _, f := range expr.Functions() {
-		fits := arguments == nil || slices.EqualFunc(f.Args, types, func(a, b value.Type) bool { return a.OID() == b.OID() })
-		if f.Name == n.Name && fits && (n.Schema == "" || n.Schema == "pg_catalog") {
-			found = append(found, f)
-		}
-	}
-	name, signature := joinSchemaName(n.Schema, n.Name), "("+strings.Join(names, ", ")+")"
-	switch {
-	case len(found) > 1:
-		return none, b.errorf(-1, dberr.AmbiguousFunction, "function name \"%s\" is not unique", name).
-			WithHint("Specify the argument list to select the function unambiguously.")
-	case found == nil && arguments == nil:
-		return none, b.errorf(-1, dberr.UndefinedFunction, "could not find a function named \"%s\"", name)
-	case found == nil:
-		return none, b.errorf(-1, dberr.UndefinedFunction, "function %s%s does not exist", name, signature)
-	case as == "PROCEDURE":
-		return none, b.errorf(-1, dberr.WrongObjectType, "%s%s is not a procedure", name, signature)
-	}
-	return catalog.Object{Kind: catalog.FunctionObject, ID: catalog.ID(found[0].ID)}, nil
 }
 
 func (b *binder) alterDefaults(q *ast.AlterDefaults) (*catalog.AlterDefaults, error) {

@@ -110,10 +110,10 @@ func (b *binder) indexPredicate(c *catalog.Collection, e ast.Expr) (*catalog.Exp
 	if x, err = b.coerceToBool(x, "WHERE", startOffset(e)); err != nil {
 		return nil, err
 	}
-	if expr.VolatilityOf(x) != expr.Immutable {
+	if expr.DeclaredVolatility(x) != expr.Immutable {
 		return nil, b.errorf(-1, dberr.InvalidObjectDefinition, "functions in index predicate must be marked IMMUTABLE")
 	}
-	return b.toStoredExpr(x, e), nil
+	return b.toExpandedExpr(x, e, "an index")
 }
 
 // joinLabels builds the middle part of a generated index name. Duplicate labels get a number.
@@ -158,10 +158,13 @@ func (b *binder) indexPart(c *catalog.Collection, p *ast.IndexPart) (catalog.Ind
 	if x, err = b.defaultToText(x, startOffset(e)); err != nil {
 		return out, "", err
 	}
-	if expr.VolatilityOf(x) != expr.Immutable {
+	if expr.DeclaredVolatility(x) != expr.Immutable {
 		return out, "", b.errorf(-1, dberr.InvalidObjectDefinition, "functions in index expression must be marked IMMUTABLE")
 	}
-	out.Expr, out.Type = b.toStoredExpr(x, e), x.Type()
+	out.Type = x.Type()
+	if out.Expr, err = b.toExpandedExpr(x, e, "an index"); err != nil {
+		return out, "", err
+	}
 	if n, _ := figureName(e); p.Expr != nil && n != "" {
 		name = n
 	}

@@ -42,13 +42,20 @@ func (l *likeClause) copyExpr(e *catalog.Expr) *catalog.Expr {
 	if e == nil {
 		return nil
 	}
-	x, err := decodeStored(e)
-	if err != nil {
-		l.err = cmp.Or(l.err, err)
-		return e
+	renumber := func(bound []byte) []byte {
+		x, err := decodeStored(&catalog.Expr{SQL: e.SQL, Bound: bound})
+		if err != nil {
+			l.err = cmp.Or(l.err, err)
+			return bound
+		}
+		expr.Columns(x, func(c *expr.Column) { c.Index = int(l.ids[uint32(c.Index)]) })
+		return expr.Append(nil, x)
 	}
-	expr.Columns(x, func(c *expr.Column) { c.Index = int(l.ids[uint32(c.Index)]) })
-	return &catalog.Expr{SQL: e.SQL, Bound: expr.Append(nil, x), Collations: e.Collations}
+	copied := &catalog.Expr{SQL: e.SQL, Bound: renumber(e.Bound), Collations: e.Collations}
+	if e.Written != nil {
+		copied.Written = renumber(e.Written)
+	}
+	return copied
 }
 
 // expandLikeClauses expands each LIKE clause into the columns of its source table, at the position
@@ -188,6 +195,9 @@ func (b *binder) likeIndex(c *tableBuilder, l *likeClause, ix catalog.Index) {
 func partLabel(c *catalog.Collection, part *catalog.IndexPart) string {
 	if part.Expr == nil {
 		return c.Column(part.Column).Name
+	}
+	if written, _, cut := strings.Cut(part.Expr.SQL, "("); cut && part.Expr.Written != nil && written != "" {
+		return lastPart(written)
 	}
 	x, _ := decodeStored(part.Expr)
 	if call, ok := x.(*expr.Call); ok && expr.OperatorOf(call.Func) == nil {

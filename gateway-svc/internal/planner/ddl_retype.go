@@ -59,7 +59,7 @@ func columnsOf(all ...*catalog.Expr) []uint32 {
 		if e == nil {
 			continue
 		}
-		if x, err := decodeStored(e); err == nil {
+		if x, _, err := expr.Decode(e.AsWritten()); err == nil {
 			expr.Columns(x, func(c *expr.Column) { ids[uint32(c.Index)] = true })
 		}
 	}

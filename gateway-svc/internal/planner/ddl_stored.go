@@ -52,8 +52,9 @@ func (b *binder) rowScope(coll *catalog.Collection, c clause) *scope {
 // bindStorable binds an expression that will be stored in the catalog. It must not contain
 // subqueries or parameters.
 func (b *binder) bindStorable(s *scope, e ast.Expr, what string) (expr.Expr, error) {
+	b.routines.storing = true
 	x, err := b.bindExpr(s, e)
-	if err != nil {
+	if b.routines.storing = false; err != nil {
 		return nil, err
 	}
 	if logical.HasSubquery(x) {
@@ -210,13 +211,13 @@ func (b *binder) bindGenerated(coll *catalog.Collection, col *catalog.Column, e 
 	if x, err = b.coerceForAssignment(col, x, startOffset(e)); err != nil {
 		return nil, err
 	}
-	if expr.VolatilityOf(x) != expr.Immutable {
+	if expr.DeclaredVolatility(x) != expr.Immutable {
 		return nil, b.errorf(-1, dberr.InvalidObjectDefinition, "generation expression is not immutable")
 	}
 	if x, err = expr.Fold(x); err != nil {
 		return nil, err
 	}
-	return b.toStoredExpr(x, e), nil
+	return b.toExpandedExpr(x, e, "a generated column")
 }
 
 // isGenerated reports whether a column is generated. It also works for the later columns of a new

@@ -110,6 +110,13 @@ func (b *binder) planTypeRewrite(p *physical.Prepared, c *catalog.Collection, se
 	if using, err = b.resolveSequenceNames(using); err != nil {
 		return err
 	}
+	if using, err = b.expandForJob(using); err != nil {
+		return err
+	}
+	if expr.HasInvoke(using) {
+		return b.unsupportedError(-1, "a user-defined function in USING must be a single expression of built-in functions").
+			WithHint("Add a column of the new type, fill it with UPDATE, and drop the old column.")
+	}
 	stored, draws := storedExpr(using, ""), false
 	expr.Relations(using, func(uint32) { draws = true })
 	set.Using = &catalog.Fill{Bound: stored.Bound}
@@ -166,6 +173,9 @@ func (b *binder) recastStoredExpr(col *catalog.Column, e *catalog.Expr, t value.
 	}
 	if x, err = b.coerce(x, t, expr.Assignment, -1); err != nil {
 		return nil, err
+	}
+	if e.Written != nil {
+		return nil, b.unsupportedError(-1, "cannot alter type of generated column \"%s\" because it calls a user-defined function", col.Name)
 	}
 	return storedExpr(x, e.SQL), nil
 }

@@ -231,10 +231,16 @@ func checkKind(c *catalog.Collection, t ast.ObjectType) *dberr.Error {
 	return dberr.New(dberr.WrongObjectType, "\"%s\" is not a %s", c.Name, lowerWords(string(t)))
 }
 
-// dropViewsOf drops the views that depend on a column.
+// dropViewsOf drops the views and routines that depend on a column.
 func (b *binder) dropViewsOf(p *physical.Prepared, c *catalog.Collection, col *catalog.Column) {
 	gone := map[catalog.ID]bool{}
 	b.addOwnedSequences(gone, c.ID, col.ID)
+	for _, e := range b.routinesUsingColumn(c, col) {
+		if !dropsRecord(p, e) {
+			dropRecords(p, []catalog.Entity{e})
+			noticeCascades(p, []string{b.displayEntity(e)})
+		}
+	}
 	b.dropViewsOnce(p, gone, b.Snapshot.Viewing(c.ID, col.ID))
 }
 

@@ -102,7 +102,10 @@ func (b *binder) needFunction(id expr.FuncID) {
 // needCalls requires the EXECUTE privilege on the functions that a stored expression calls.
 func (b *binder) needCalls(e expr.Expr) {
 	expr.Walk(e, func(x expr.Expr) bool {
-		if c, ok := x.(*expr.Call); ok {
+		if c, ok := x.(*expr.Call); ok && c.Invoke != nil {
+			b.needFunction(expr.FuncID(c.Invoke.Routine))
+			b.markInvoked(catalog.ID(c.Invoke.Routine))
+		} else if ok {
 			b.needFunction(c.Func)
 		}
 		return true
@@ -115,7 +118,7 @@ func (b *binder) mayEvaluate(changes []*catalog.Change) error {
 	if len(changes) == 0 || b.Privileges == nil {
 		return nil
 	}
-	calls := newBinder(&Context{}, "")
+	calls := newBinder(b.Context, "")
 	for _, c := range changes {
 		for _, bound := range evaluatedBy(c) {
 			e, _, err := expr.Decode(bound)
@@ -125,7 +128,12 @@ func (b *binder) mayEvaluate(changes []*catalog.Change) error {
 			calls.needCalls(e)
 		}
 	}
-	if n := b.Privileges.FirstMissing(b.Snapshot, b.Privileges.Role(b.User), calls.needs); n != nil {
+	return calls.checkNeeds()
+}
+
+// checkNeeds returns an error unless the current user has the privileges that b has recorded.
+func (b *binder) checkNeeds() error {
+	if n := b.Privileges.FirstMissing(b.Snapshot, b.Privileges.Role(b.User), b.needs); n != nil {
 		return security.Refusal(b.Snapshot, n)
 	}
 	return nil
@@ -135,7 +143,7 @@ func (b *binder) mayEvaluate(changes []*catalog.Change) error {
 func evaluatedBy(c *catalog.Change) (all [][]byte) {
 	add := func(e *catalog.Expr, f *catalog.Fill) {
 		if e != nil {
-			all = append(all, e.Bound)
+			all = append(all, e.AsWritten())
 		}
 		if f != nil {
 			all = append(all, f.Bound)

@@ -117,6 +117,12 @@ func (b *binder) finishPlan(p *physical.Prepared) (*physical.Prepared, error) {
 	p.ReadsSessionObjects, p.Modes = b.showsKept, b.modes
 	p.Once, p.Security = b.callsOnce, b.security
 	p.Shape.Nests, p.Cascades = p.Shape.Nests || b.firesTriggers, b.cascades
+	if p.Root != nil {
+		p.Shape.Calls, p.Shape.Nests = p.Shape.Calls || b.callsRoutine(), p.Shape.Nests || b.callsVolatile()
+	}
+	if err := b.completeRoutineDrops(p); err != nil {
+		return nil, err
+	}
 	b.changePolicies(p)
 	b.insertTriggerDrops(p)
 	if err := b.checkEngineRules(p.Changes); err != nil {

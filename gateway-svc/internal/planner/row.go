@@ -86,11 +86,10 @@ func (b *binder) guardRows(m *physical.RowMaker, i int) error {
 
 // compileStored compiles a stored expression. pos maps column IDs to positions in the row.
 func (b *binder) compileStored(s *catalog.Expr, pos map[int]int) (*exec.Compiled, error) {
-	e, err := decodeStored(s)
+	e, err := b.loadStored(s)
 	if err != nil {
 		return nil, err
 	}
-	b.needCalls(e)
 	c, err := exec.Compile(expr.MapColumns(e, func(id int) int { return pos[id] }))
 	return &c, err
 }
@@ -147,14 +146,13 @@ func (b *binder) defaultOf(col *catalog.Column) (expr.Expr, error) {
 
 // storedDefault decodes a default that the statement may evaluate.
 func (b *binder) storedDefault(s *catalog.Expr) (expr.Expr, error) {
-	e, err := decodeStored(s)
+	e, err := b.loadStored(s)
 	if err == nil { // Each row of VALUES that says DEFAULT gets its own copy.
 		err = cmp.Or(b.countCopy(e), b.countConstant(e))
 	}
 	if err != nil {
 		return nil, err
 	}
-	b.needCalls(e)
 	b.noteOnceCalls(e)
 	return e, nil
 }

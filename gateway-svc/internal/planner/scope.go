@@ -81,6 +81,7 @@ const (
 	clauseExecute
 	clauseMergeWhen
 	clausePolicy
+	clauseCall
 	clauseTriggerWhen
 )
 
@@ -93,7 +94,7 @@ var clauseNames = [...]string{
 	clauseReturning: "RETURNING", clauseUpdate: "UPDATE", clauseCheck: "check constraints", clauseTransform: "transform expressions",
 	clauseDefault: "DEFAULT expressions", clauseIndex: "index expressions",
 	clauseIndexPredicate: "index predicates", clauseGenerated: "column generation expressions",
-	clauseFilter: "FILTER", clauseFunctionFrom: "functions in FROM",
+	clauseCall: "CALL arguments", clauseFilter: "FILTER", clauseFunctionFrom: "functions in FROM",
 	clauseExecute: "EXECUTE parameters", clauseMergeWhen: "MERGE WHEN conditions", clausePolicy: "policy expressions",
 	clauseTriggerWhen: "trigger WHEN conditions",
 }

@@ -55,6 +55,13 @@ func init() {
 	registerPlanner((*binder).planCreateDomain)
 	registerPlanner((*binder).planAlterType)
 
+	registerPlanner((*binder).planCreateRoutine)
+	registerPlanner((*binder).planCreateAggregate)
+	registerPlanner((*binder).planAlterRoutine)
+	registerPlanner((*binder).planCommentRoutine)
+	registerPlanner((*binder).planDropRoutine)
+	registerPlanner((*binder).planCall)
+
 	registerPlanner((*binder).planCreateRole)
 	registerPlanner((*binder).planAlterRole)
 	registerPlanner((*binder).planDropRole)

@@ -23,7 +23,7 @@ func (b *binder) foldOrFire(c *catalog.Collection, event catalog.TriggerEvents, 
 	}
 	f := &foldBinder{own: newBinder(new(*b.Context), ""), table: c, event: event, path: b.SearchPath}
 	folded, ok := trigger.Fold(b.Snapshot, c, selected, rows(), f)
-	if ok && (event == catalog.InsertEvent || !repeatsAssignedValues(c) || allRepeatable(folded)) && !f.own.callsOnce && !f.own.callsVolatile {
+	if ok && (event == catalog.InsertEvent || !repeatsAssignedValues(c) || allRepeatable(folded)) && !f.own.callsOnce && !f.own.callsVolatile() {
 		for _, n := range f.own.needs {
 			b.findOrAddNeed(n)
 		}

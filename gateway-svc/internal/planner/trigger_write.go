@@ -42,7 +42,7 @@ func withStatementTriggers(write physical.Node, sets ...*trigger.Set) physical.N
 
 // goesRowByRow reports whether a write to c must let triggers or functions run between its rows.
 func (b *binder) goesRowByRow(c *catalog.Collection, s *trigger.Set) bool {
-	return c.IsView() || s.NeedsRows() || b.callsVolatile && c.Engine.Has(catalog.Triggers)
+	return c.IsView() || s.NeedsRows() || b.callsVolatile() && c.Engine.Has(catalog.Triggers)
 }
 
 var verbEvents = map[verb]catalog.TriggerEvents{inserting: catalog.InsertEvent, updating: catalog.UpdateEvent, deleting: catalog.DeleteEvent}

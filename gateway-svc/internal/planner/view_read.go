@@ -40,10 +40,10 @@ func (b *binder) inView(c *catalog.Collection, bind func(*ast.Select) error) err
 	around, outer, inner := b.text, b.Context, *b.Context
 	inner.SearchPath, inner.Implied = nil, 0
 	b.Context, b.text, b.near, b.runes = &inner, text, 0, 0
-	as := b.as
-	b.as, b.inViews = viewdef.RunsAs(b.Snapshot, c), b.inViews+1
+	as, view := b.as, b.routines.view
+	b.as, b.inViews, b.routines.view = viewdef.RunsAs(b.Snapshot, c), b.inViews+1, c.View
 	err = bind(q)
-	b.as, b.inViews = as, b.inViews-1
+	b.as, b.inViews, b.routines.view = as, b.inViews-1, view
 	b.Context, b.text, b.near, b.runes = outer, around, 0, 0
 	return clearPosition(err) // the position does not refer to the client's text
 }

@@ -59,7 +59,9 @@ func (p *parser) parseAlter() ast.Stmt {
 		return p.alterUserType(at)
 	case kwDefault:
 		return p.alterDefaults(at)
-	case kwFunction, kwProcedure, kwRoutine, kwAggregate, kwRule, kwLanguage, kwProcedural, kwExtension,
+	case kwFunction, kwProcedure, kwRoutine, kwAggregate:
+		return p.alterRoutine(at)
+	case kwRule, kwLanguage, kwProcedural, kwExtension,
 		kwOperator, kwConversion, kwCollation, kwTablespace, kwServer, kwPublication,
 		kwSubscription, kwStatistics, kwText, kwAccess, kwEvent, kwLarge, kwSystem:
 	default:

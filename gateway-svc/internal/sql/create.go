@@ -65,7 +65,11 @@ func (p *parser) parseCreate() ast.Stmt {
 	case kwGroup:
 		p.next()
 		return p.createRole(at, "GROUP")
-	case kwFunction, kwProcedure, kwAggregate, kwRule, kwLanguage, kwTrusted, kwProcedural,
+	case kwFunction, kwProcedure:
+		return p.createRoutine(at, false)
+	case kwAggregate:
+		return p.createAggregate(at, false)
+	case kwRule, kwLanguage, kwTrusted, kwProcedural,
 		kwTransform:
 		return p.createReplaceable(at)
 	case kwTrigger, kwConstraint:
@@ -113,7 +117,15 @@ func (p *parser) createReplaceable(at ast.At) ast.Stmt {
 		if persistence == ast.Permanent {
 			return p.createTrigger(at, true)
 		}
-	case kwFunction, kwProcedure, kwAggregate, kwRule, kwLanguage, kwTrusted, kwProcedural, kwTransform:
+	case kwFunction, kwProcedure:
+		if persistence == ast.Permanent {
+			return p.createRoutine(at, true)
+		}
+	case kwAggregate:
+		if persistence == ast.Permanent {
+			return p.createAggregate(at, true)
+		}
+	case kwRule, kwLanguage, kwTrusted, kwProcedural, kwTransform:
 		if persistence == ast.Permanent {
 			return p.unsupportedBody(at, "CREATE "+p.objectWords())
 		}

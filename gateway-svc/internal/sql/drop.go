@@ -39,7 +39,9 @@ func (p *parser) parseDrop() ast.Stmt {
 		return r
 	case kwOwned:
 		return p.dropOwned(at)
-	case kwFunction, kwProcedure, kwRoutine, kwAggregate, kwRule, kwLanguage, kwProcedural, kwCast,
+	case kwFunction, kwProcedure, kwRoutine, kwAggregate:
+		return p.dropRoutine(at)
+	case kwRule, kwLanguage, kwProcedural, kwCast,
 		kwOperator, kwDatabase, kwTablespace, kwServer, kwPublication, kwSubscription, kwText, kwAccess,
 		kwEvent, kwTransform:
 		return p.skipUnsupported(at, "DROP "+p.objectWords())
@@ -118,7 +120,9 @@ func (p *parser) parseComment() ast.Stmt {
 			s.Type = ast.ObjectType(joinUpper(p.consume()))
 		}
 		s.Name = p.parseName()
-	case kwFunction, kwProcedure, kwRoutine, kwAggregate, kwLanguage, kwProcedural, kwCast, kwOperator, kwText,
+	case kwFunction, kwProcedure, kwRoutine, kwAggregate:
+		return p.commentOnRoutine(at)
+	case kwLanguage, kwProcedural, kwCast, kwOperator, kwText,
 		kwAccess, kwEvent, kwTransform, kwForeign, kwLarge:
 		return p.skipUnsupported(at, "COMMENT ON "+p.objectWords())
 	default:

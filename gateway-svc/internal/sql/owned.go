@@ -58,30 +58,3 @@ func (p *parser) dropOwned(at ast.At) ast.Stmt {
 	p.expect(kwBy)
 	return &ast.DropOwned{At: at, Roles: p.parseRoles(), Cascade: p.parseCascade()}
 }
-
-// argumentTypes reads the argument list that identifies an overloaded function, and returns the
-// types. It ignores argument names and OUT arguments. The result is never nil.
-func (p *parser) argumentTypes() []*ast.TypeName {
-	types := []*ast.TypeName{}
-	p.expect('(')
-	for more := p.k != ')'; more && p.failed == nil; more = p.accept(',') {
-		out := false
-		mode := func() {
-			if p.k == kwIn || p.k == kwOut || p.k == kwInout || p.k == kwVariadic {
-				out = p.k == kwOut
-				p.next()
-			}
-		}
-		mode()
-		t := p.typeName()
-		if p.k != ',' && p.k != ')' { // the first word was the argument's name
-			mode()
-			t = p.typeName()
-		}
-		if !out {
-			types = append(types, t)
-		}
-	}
-	p.expect(')')
-	return types
-}

@@ -306,14 +306,9 @@ func (p *parser) grantTarget(g *ast.Grant) {
 		object("PARAMETER", 1)
 	case kwFunction, kwProcedure, kwRoutine:
 		g.Type = ast.ObjectType(joinUpper(p.consume()))
-		for {
-			g.Names = append(g.Names, p.parseName())
-			if g.Arguments = append(g.Arguments, nil); p.k == '(' {
-				g.Arguments[len(g.Names)-1] = p.argumentTypes()
-			}
-			if !p.accept(',') {
-				return
-			}
+		g.Routines = p.routineSignatures(g.Type)
+		for _, r := range g.Routines {
+			g.Names = append(g.Names, r.Name)
 		}
 	case kwForeign:
 		p.next()

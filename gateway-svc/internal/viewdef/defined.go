@@ -22,9 +22,12 @@ func Constant(c *expr.Const) ast.Expr {
 	return &ast.Func{Name: constant, Args: []ast.Expr{&ast.Literal{Kind: ast.StringLiteral, Text: hex.EncodeToString(expr.Append(nil, c))}}}
 }
 
-// renameCall turns the result of Constant back into a literal, and qualifies a function of an extension
-// with the extension's current schema.
+// renameCall turns the result of Constant back into a literal, and qualifies a user-defined function
+// or a function of an extension with its current schema.
 func (r *renaming) renameCall(f *ast.Func) ast.Expr {
+	if r.renameRoutine(f) {
+		return f
+	}
 	if f.Name == constant && len(f.Args) == 1 {
 		if l, ok := f.Args[0].(*ast.Literal); ok {
 			b, _ := hex.DecodeString(l.Text)

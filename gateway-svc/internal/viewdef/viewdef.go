@@ -18,8 +18,8 @@ import (
 	"nodedb.internal/services/sql/value"
 )
 
-// Visible reports whether a relation (value.Regclass) or a type (value.Regtype) can be found on the
-// search path, without schema qualification.
+// Visible reports whether a relation (value.Regclass), a type (value.Regtype) or a function
+// (value.Regproc) can be found on the search path, without schema qualification.
 type Visible func(k value.Kind, id catalog.ID) bool
 
 // Text returns the query of a view. If visible is nil, it returns the form for the planner: all

@@ -198,6 +198,9 @@ func (e *Engine) checkRows(ctx context.Context, w *schema.CheckRows) error {
 		if err != nil {
 			return fmt.Errorf("read check constraint %q: %w", k.Name, err)
 		}
+		if expr.HasInvoke(x) { // Shards cannot call user-defined functions, so the gateway checks the rows.
+			continue
+		}
 		found, err := e.anyRow(ctx, c, &expr.Not{X: x}, ts)
 		if err != nil {
 			return err

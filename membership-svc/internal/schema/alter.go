@@ -436,7 +436,7 @@ func withColumn(n *catalog.Collection, id uint32, f func(*catalog.Column)) {
 // usesColumn reports whether a stored expression refers to a column. An expression that cannot be decoded
 // is assumed to refer to every column.
 func usesColumn(e *catalog.Expr, column uint32) bool {
-	x, _, err := expr.Decode(e.Bound)
+	x, _, err := expr.Decode(e.AsWritten())
 	if err != nil || x == nil {
 		return true
 	}

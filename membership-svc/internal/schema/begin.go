@@ -71,6 +71,9 @@ func beginChange(s *metagroup.State, c *catalog.Change, now time.Time) (*Started
 	if err := b.checkTypeUses(); err != nil {
 		return nil, err
 	}
+	if err := b.checkNewCalls(); err != nil {
+		return nil, err
+	}
 	if err := b.checkOwnersNotDropped(); err != nil {
 		return nil, err
 	}

@@ -30,8 +30,14 @@ func (b *changeBuilder) dropCollections(x *catalog.DropCollections) error {
 			return err
 		}
 	}
-	if err := b.checkNoDependentViews(x.IDs, all); err != nil {
+	if err := b.checkRoutinesUnused(x.Routines, all); err != nil {
 		return err
+	}
+	if err := b.checkNoDependentViews(x.IDs, slices.Concat(all, x.Routines)); err != nil {
+		return err
+	}
+	for _, id := range x.Routines {
+		b.putRecord(catalog.Routines.Drop(id.Key()))
 	}
 	return b.forEachCollection(all, func(c *catalog.Collection, id []catalog.ID) error {
 		if c.IsView() { // Shards store nothing for a view.

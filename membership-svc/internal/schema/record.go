@@ -17,6 +17,7 @@ var rules = map[string]func(b *changeBuilder, r catalog.Record) error{
 
 	catalog.Schemas.Name():    (*changeBuilder).schemaRecord,
 	catalog.Types.Name():      newRule(catalog.Types, (*changeBuilder).putType, (*changeBuilder).dropType),
+	catalog.Routines.Name():   newRule(catalog.Routines, (*changeBuilder).putRoutine, (*changeBuilder).dropRoutine),
 	catalog.Extensions.Name(): newRule(catalog.Extensions, (*changeBuilder).putExtension, (*changeBuilder).dropExtension),
 
 	catalog.APIKeys.Name():    newRule(catalog.APIKeys, (*changeBuilder).putKey, (*changeBuilder).hasKey),

@@ -228,7 +228,7 @@ func publishReplacement(id, target catalog.ID, drops ...catalog.ID) func(*metagr
 				}
 			})(s)...)
 		}
-		return records
+		return append(records, s.Catalog.RoutinesFollowing(id, target)...)
 	}
 }
 

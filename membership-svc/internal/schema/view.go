@@ -49,6 +49,9 @@ func (b *changeBuilder) checkSources(v *catalog.View) error {
 // prepareView validates an action against the views that it affects: n itself and the views that
 // use n.
 func (b *changeBuilder) prepareView(n *catalog.Collection, a *catalog.Action) error {
+	if err := b.checkColumnNotInBodies(n, a); err != nil {
+		return err
+	}
 	switch {
 	case a.SetView != nil:
 		if n.View == nil || a.SetView.View == nil {
@@ -96,8 +99,8 @@ func (b *changeBuilder) checkNoDependentViews(named, all []catalog.ID) error {
 	if len(lines) == 0 {
 		return nil
 	}
-	if c := b.s.Catalog.Collection(named[0]); len(named) == 1 && c != nil {
-		return stillUsed(describeCollection(c)+" because other objects depend on it", lines)
+	if len(named) == 1 && b.s.Catalog.Collection(named[0]) != nil {
+		return stillUsed(describeCollection(b.s.Catalog.Collection(named[0]))+" because other objects depend on it", lines)
 	}
 	return stillUsed("desired object(s) because other objects depend on them", lines)
 }
@@ -122,4 +125,6 @@ func describeCollection(c *catalog.Collection) string {
 	return c.Kind() + " " + expr.QuoteIdent(c.Name)
 }
 
-func describeEntity(e catalog.Entity) string { return e.Type + " " + expr.QuoteIdent(e.Name) }
+func describeEntity(e catalog.Entity) string {
+	return e.Type + " " + expr.QuoteIdent(e.Name) + e.InputTypes()
+}

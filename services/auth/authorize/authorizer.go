@@ -36,7 +36,7 @@ func (j *Authorizer) Change(c *catalog.Change) error {
 	case c.CreateCollection != nil:
 		return j.createCollection(&c.CreateCollection.Collection)
 	case c.DropCollections != nil:
-		return j.forEachCollection(c.DropCollections.IDs, j.dropCollection)
+		return cmp.Or(j.forEachCollection(c.DropCollections.IDs, j.dropCollection), j.dropRoutines(c.DropCollections.Routines))
 	case c.EmptyCollections != nil:
 		return j.forEachCollection(c.EmptyCollections.IDs, func(t *catalog.Collection) error { return j.MayTruncate(t, c.EmptyCollections.Restart) })
 	case c.AlterCollection != nil:
@@ -81,10 +81,9 @@ func (j *Authorizer) checkNewOwnersExist(c *catalog.Change) error {
 	case c.AlterSchema != nil:
 		heirs = append(heirs, c.AlterSchema.Owner)
 	case c.Record != nil:
-		if t, ok := c.Record.Value.(*catalog.Type); ok {
-			if old := catalog.Types.Get(j.snap, c.Record.Key); old != nil && old.Owner != t.Owner {
-				heirs = append(heirs, t.Owner)
-			}
+		now, is := c.Record.Entity()
+		if old, was := j.snap.EntityAt(*c.Record); is && was && old.Owner != now.Owner && (now.Object.Kind == catalog.TypeObject || now.Object.Kind == catalog.FunctionObject) {
+			heirs = append(heirs, now.Owner)
 		}
 	}
 	for _, name := range heirs {
@@ -100,6 +99,8 @@ func (j *Authorizer) authorizeRecord(r *catalog.Record) error {
 	switch v := r.Value.(type) {
 	case *catalog.Type:
 		return j.putType(v)
+	case *catalog.Routine:
+		return j.putRoutine(v)
 	case *catalog.Extension:
 		return j.putExtension(v)
 	case *catalog.Setting:
@@ -110,6 +111,8 @@ func (j *Authorizer) authorizeRecord(r *catalog.Record) error {
 			return j.MayDropSchema(r.Key)
 		case catalog.Types.Name():
 			return j.dropType(catalog.Types.Get(j.snap, r.Key))
+		case catalog.Routines.Name():
+			return j.dropRoutine(catalog.Routines.Get(j.snap, r.Key))
 		case catalog.Extensions.Name():
 			return j.dropExtension(catalog.Extensions.Get(j.snap, r.Key))
 		}

@@ -44,7 +44,7 @@ func (j *Authorizer) queryDroppable(v *catalog.View) bool {
 		}
 	}
 	words := strings.FieldsFunc(v.Query, func(r rune) bool { return r != '_' && !unicode.IsLetter(r) && !unicode.IsDigit(r) })
-	return slices.ContainsFunc(words, j.functionDroppable)
+	return slices.ContainsFunc(words, j.functionDroppable) || slices.ContainsFunc(v.Routines, j.routineDroppable)
 }
 
 func (j *Authorizer) typeDroppable(id catalog.ID) bool {
@@ -82,7 +82,7 @@ func (j *Authorizer) exprDroppable(stored *catalog.Expr) (goes bool) {
 		goes = goes || ok && j.functionDroppable(calledFunctionName(call))
 		return !goes
 	})
-	return goes
+	return goes || slices.ContainsFunc(usertype.Called(stored), j.routineDroppable)
 }
 
 func decodeStoredExpr(stored *catalog.Expr) expr.Expr {
@@ -129,7 +129,7 @@ func (j *Authorizer) triggerDroppable(c *catalog.Collection, t *catalog.Trigger)
 	if f := expr.Lookup(expr.FuncID(t.Function)); f != nil && j.functionDroppable(f.Name) {
 		return true
 	}
-	return j.exprDroppable(t.When) || j.columnDroppable(c, slices.Concat(t.UpdateOf, t.WhenColumns)...)
+	return j.routineDroppable(t.Function) || j.exprDroppable(t.When) || j.columnDroppable(c, slices.Concat(t.UpdateOf, t.WhenColumns)...)
 }
 
 // isCascadedAction reports whether an action on another owner's collection is a consequence of a change that
@@ -172,15 +172,20 @@ func (j *Authorizer) validatesOwnDomain(c *catalog.Collection, k *catalog.Check)
 		slices.ContainsFunc(usertype.Columns(j.snap, t.ID), func(col usertype.Column) bool { return col.Table.ID == c.ID })
 }
 
-// onlyDropsDroppableParts reports whether t differs from old only by the removal of droppable fields and checks.
+// onlyDropsDroppableParts reports whether t differs from old only by the removal of droppable fields, checks
+// and defaults.
 func (j *Authorizer) onlyDropsDroppableParts(old, t *catalog.Type) bool {
 	was, now, left := old.AsTable(), t.AsTable(), old.Clone()
 	left.Columns = slices.DeleteFunc(left.Columns, func(c catalog.Column) bool { return now.ColumnNamed(c.Name) == nil && j.columnDroppable(was, c.ID) })
 	for i := range left.Columns {
 		left.Columns[i].ID = uint32(i + 1)
 	}
+	lostDefault := t.Form == catalog.Domain && len(left.Columns) == 1 && len(t.Columns) == 1 && t.Columns[0].Default == nil && j.exprDroppable(left.Columns[0].Default)
+	if lostDefault {
+		left.Columns[0].Default = nil
+	}
 	left.Checks = slices.DeleteFunc(left.Checks, func(k catalog.Check) bool { return now.CheckNamed(k.Name) == nil && j.checkDroppable(was, &k) })
 	a, _ := json.Marshal(left) // In the stored form, an empty list equals nil.
 	b, _ := json.Marshal(t)
-	return len(left.Columns)+len(left.Checks) < len(old.Columns)+len(old.Checks) && bytes.Equal(a, b)
+	return (lostDefault || len(left.Columns)+len(left.Checks) < len(old.Columns)+len(old.Checks)) && bytes.Equal(a, b)
 }

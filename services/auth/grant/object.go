@@ -14,6 +14,8 @@ type Securable struct {
 	Schema, Name, Owner string
 	// Collection is set for a table or a sequence.
 	Collection *catalog.Collection
+	// Routine is set for a user-defined function, procedure or aggregate.
+	Routine *catalog.Routine
 }
 
 // ofEntity returns nil for an entity that has no privileges.
@@ -21,14 +23,15 @@ func ofEntity(e catalog.Entity) *Securable {
 	if e.Object == (catalog.Object{}) {
 		return nil
 	}
-	return &Securable{Object: e.Object, Schema: e.Schema, Name: e.Name, Owner: e.Owner, Collection: e.Collection}
+	routine, _ := e.Record.Value.(*catalog.Routine)
+	return &Securable{Object: e.Object, Schema: e.Schema, Name: e.Name, Owner: e.Owner, Collection: e.Collection, Routine: routine}
 }
 
 func ofDatabase(s *catalog.Snapshot) *Securable {
 	return &Securable{Object: catalog.Database, Owner: s.DatabaseOwner()}
 }
 
-// Securables returns all objects, sorted by ID. It includes only those functions that have an ACL.
+// Securables returns all objects, sorted by ID. It includes only those built-in functions that have an ACL.
 // The database's Name is empty.
 func Securables(s *catalog.Snapshot) []*Securable {
 	all := []*Securable{ofDatabase(s)}
@@ -54,7 +57,7 @@ func (e *edit) allSecurables() []*Securable {
 
 // builtinFunction returns the built-in function that o identifies, or nil if there is none.
 func builtinFunction(o catalog.Object) *Securable {
-	if o.Kind != catalog.FunctionObject {
+	if o.Kind != catalog.FunctionObject || catalog.IsRoutineID(o.ID) {
 		return nil
 	}
 	for _, f := range expr.Functions() {
@@ -86,6 +89,9 @@ func (t *Securable) describePart(part catalog.Object) string {
 	}
 	if t.Schema != "" && t.Schema != catalog.PublicSchema {
 		name = expr.QuoteIdent(t.Schema) + "." + name
+	}
+	if t.Routine != nil {
+		name += t.Routine.InputTypes()
 	}
 	if part.Column != 0 {
 		return "column " + t.Collection.Column(part.Column).Name + " of " + kind + " " + name

@@ -32,7 +32,11 @@ func (r *Snapshot) meetsRequirement(snap *catalog.Snapshot, role *Role, n *plan.
 	case role == nil || role.Superuser:
 		return role != nil
 	case n.Function != 0:
-		return r.Privileges(role, catalog.Object{Kind: catalog.FunctionObject, ID: n.Function}, "")&n.Privileges != 0
+		owner := ""
+		if catalog.IsRoutineID(n.Function) && snap.Routine(n.Function) != nil {
+			owner = snap.Routine(n.Function).Owner
+		}
+		return r.Privileges(role, catalog.Object{Kind: catalog.FunctionObject, ID: n.Function}, owner)&n.Privileges != 0
 	case n.Schema != "":
 		return r.MayUse(snap, role, n.Schema)
 	}
@@ -84,6 +88,8 @@ func Refusal(snap *catalog.Snapshot, n *plan.RequiredPrivilege) *dberr.Error {
 			if name = f.Name; f.Kind == expr.KindAggregate {
 				kind = "aggregate"
 			}
+		} else if r := snap.Routine(n.Function); r != nil {
+			kind, name = string(r.Kind), r.Name
 		}
 	} else if n.Schema == "" {
 		kind, name = "table", n.Table.ID.Key()

@@ -42,6 +42,8 @@ type CreateCollection struct {
 // DropCollections drops collections by ID; their rows are removed afterwards.
 type DropCollections struct {
 	IDs []ID `json:"ids"`
+	// Routines are dropped in the same step, because routines and collections can depend on each other.
+	Routines []ID `json:"routines,omitempty"`
 }
 
 // EmptyCollections replaces collections with empty ones that have the same names but new IDs. The

@@ -167,7 +167,7 @@ func (s *Snapshot) Targets() Targets {
 // exists reports whether t is in the set or is built in. Built-in things have no record and an ID
 // below FirstID, except for built-in functions, which are numbered separately.
 func (all Targets) exists(t Target) bool {
-	return all[t] || t.Class != APIKeyTarget && t.ID < FirstID || t.Kind == FunctionObject
+	return all[t] || t.Class != APIKeyTarget && t.ID < FirstID || t.Kind == FunctionObject && !IsRoutineID(t.ID)
 }
 
 // Dangling returns the dependencies of the record whose targets do not exist, except for weak ones.

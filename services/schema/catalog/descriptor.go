@@ -185,8 +185,19 @@ const (
 type Expr struct {
 	SQL   string `json:"sql"`
 	Bound []byte `json:"bound"`
+	// Written is set for an index or a generated column that calls user-defined functions, which
+	// shards cannot run. It has the calls, and Bound has the bodies of the functions in their place.
+	Written []byte `json:"written,omitempty"`
 	// Collations holds the explicit collations, keyed by their node's position in expr.Walk.
 	Collations map[int]string `json:"collations,omitempty"`
+}
+
+// AsWritten returns the bound form in which calls of user-defined functions are not expanded.
+func (e *Expr) AsWritten() []byte {
+	if e.Written != nil {
+		return e.Written
+	}
+	return e.Bound
 }
 
 // Index describes a secondary index, whose entries are stored in the same shard as their rows.

@@ -75,6 +75,14 @@ func (r Record) Entity() (Entity, bool) {
 	return e, true
 }
 
+// InputTypes returns what messages show after the entity's name, which is empty except for a routine.
+func (e Entity) InputTypes() string {
+	if r, ok := e.Record.Value.(*Routine); ok {
+		return r.InputTypes()
+	}
+	return ""
+}
+
 // WithOwner returns the record that gives the entity another owner.
 func (e Entity) WithOwner(owner string) Record {
 	return kinds[e.Record.Kind].withEditedHeader(e.Record.Value, func(h header) { *h.owner = owner })

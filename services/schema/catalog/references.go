@@ -48,10 +48,13 @@ func (c *Collection) walkReferences(w walker) {
 	}
 }
 
-// reportQuery reports the relations that a stored query reads. v may be nil.
+// reportQuery reports the relations that a stored query reads, and the functions that it calls. v may be nil.
 func (w walker) reportQuery(v *View, mode DependencyMode) {
 	for i := 0; v != nil && i < len(v.Sources); i++ {
 		w.reportEntity(&v.Sources[i].ID, mode, "source relation")
+	}
+	for i := 0; v != nil && i < len(v.Routines); i++ {
+		w.reportEntity(&v.Routines[i], mode, "function")
 	}
 }
 

@@ -2,7 +2,9 @@ package catalog
 
 import (
 	"cmp"
+	"maps"
 	"slices"
+	"strings"
 
 	"nodedb.internal/services/sql/value"
 )
@@ -63,6 +65,27 @@ type DeclaredType struct {
 // OID returns the OID of the type as it was declared.
 func (t DeclaredType) OID() ID { return cmp.Or(t.Domain, ID(t.Type.OID())) }
 
+// String returns the type's name for a message. See value.Reveal for the names of user-defined types.
+func (t DeclaredType) String() string {
+	domain, array := ElemOID(t.Domain)
+	if domain == 0 {
+		return value.FormatType(t.Type)
+	}
+	named := value.Type{Kind: value.Enum, Ref: uint32(domain)}
+	if array {
+		named = named.ArrayType()
+	}
+	return value.FormatType(named)
+}
+
+// These constants limit the definition of a routine.
+const (
+	MaxInputs    = 100
+	MaxOutputs   = 1600
+	MaxBody      = 1 << 20 // bytes
+	MaxOverloads = 1000    // routines with the same schema and name
+)
+
 // Param is a parameter of a routine.
 type Param struct {
 	Name string    `json:"name,omitempty"`
@@ -84,6 +107,8 @@ type Routine struct {
 	// Params lists all parameters in the order of their declaration, followed by the columns of
 	// RETURNS TABLE.
 	Params []Param `json:"params,omitempty"`
+	// DefaultsUse lists the routines, types and sequences that the defaults of the parameters refer to.
+	DefaultsUse []ID `json:"defaults_use,omitempty"`
 	// Result is the type of the result, or of each element of a set. It is the type of the only output
 	// parameter of a function, and record if a function has several or a procedure has any.
 	Result     DeclaredType `json:"result"`
@@ -151,15 +176,102 @@ func IsRoutineID(oid ID) bool { return firstRoutine <= oid && oid < firstRowType
 func (r *Routine) Object() Object { return Object{Kind: FunctionObject, ID: r.ID} }
 
 func (r *Routine) header() header {
-	return header{id: r.ID, typ: string(r.Kind), name: r.Name, object: r.Object(), owner: &r.Owner, schema: &r.Schema, version: &r.Version}
+	typ := "function" // PostgreSQL's messages about dependencies call every routine a function.
+	return header{id: r.ID, typ: typ, name: r.Name, object: r.Object(), owner: &r.Owner, schema: &r.Schema, version: &r.Version}
 }
 
 func (r *Routine) walkReferences(w walker) {
+	w.reportDeclared(&r.Result)
 	for i := range r.Params {
+		w.reportDeclared(&r.Params[i].DeclaredType)
 		w.reportExpr(r.Params[i].Default)
 	}
-	w.reportQuery(r.Body, WholeDependency)
+	for i := range r.DefaultsUse {
+		w.reportEntity(&r.DefaultsUse[i], WholeDependency, "object of a default")
+	}
+	if w.reportQuery(r.Body, WholeDependency); r.Body != nil {
+		for _, name := range slices.Sorted(maps.Keys(r.Body.Types)) {
+			if now := w.reportType(r.Body.Types[name]); now != r.Body.Types[name] {
+				r.Body.Types[name] = now
+			}
+		}
+	}
+	if a := r.Aggregate; a != nil {
+		w.reportDeclared(&a.State)
+		for _, step := range []*ID{&a.Transition, &a.Final, &a.Combine} {
+			if IsRoutineID(*step) {
+				w.reportEntity(step, WholeDependency, "function")
+			}
+		}
+	}
 }
+
+func (w walker) reportDeclared(t *DeclaredType) {
+	if t.Domain != 0 {
+		domain, _ := ElemOID(t.Domain)
+		w.reportType(domain)
+	} else if now := w.reportType(ID(t.Type.Ref)); now != ID(t.Type.Ref) {
+		t.Type.Ref = uint32(now)
+	}
+}
+
+// reportType reports a dependency on a type, or on the table whose row type it is. It returns the OID that
+// the type has afterwards, which differs if the walker has replaced the ID of that table.
+func (w walker) reportType(oid ID) ID {
+	if !IsRowType(oid) {
+		w.reportEntity(&oid, WholeDependency, "type")
+		return oid
+	}
+	table := (oid - firstRowType) / 2
+	w.reportEntity(&table, WholeDependency, "table of a row type")
+	return firstRowType + 2*table
+}
+
+// Dependencies returns the IDs of the types, relations and routines without which r cannot exist.
+func (r *Routine) Dependencies() (ids []ID) {
+	Routines.Put(r).eachDependency(func(d Dependency) { ids = append(ids, d.On.ID) })
+	slices.Sort(ids)
+	return slices.Compact(ids)
+}
+
+// RoutinesFollowing returns the records that make all routines refer to collection to instead of the
+// collection from, which it replaces.
+func (s *Snapshot) RoutinesFollowing(from, to ID) (records []Record) {
+	follow := func(d Dependency) (ID, error) {
+		if d.On.ID == from {
+			return to, nil
+		}
+		return d.On.ID, nil
+	}
+	for _, r := range Routines.All(s) {
+		if !slices.Contains(r.Dependencies(), from) {
+			continue
+		}
+		// Remap fails only if the record cannot be encoded, and this one is already stored.
+		if next, err := Routines.Put(r).Remap(follow, func(*Expr) error { return nil }); err == nil {
+			next.Value.(*Routine).Version++
+			records = append(records, next)
+		}
+	}
+	return records
+}
+
+// RoutinesUsing returns the routines whose RETURN or BEGIN ATOMIC body uses a column.
+func (s *Snapshot) RoutinesUsing(table ID, column uint32) []*Routine {
+	return slices.DeleteFunc(Routines.All(s), func(r *Routine) bool { return !r.Body.Uses(table, column) })
+}
+
+// InputTypes returns the types of the inputs as messages show them after the name, with parentheses.
+func (r *Routine) InputTypes() string {
+	var types []string
+	for _, p := range r.Inputs() {
+		types = append(types, p.DeclaredType.String())
+	}
+	return "(" + strings.Join(types, ",") + ")"
+}
+
+// Signature returns the name and the input types of the routine for a message.
+func (r *Routine) Signature() string { return r.Name + r.InputTypes() }
 
 // Inputs returns the parameters that callers pass, which together with the name identify the
 // routine.

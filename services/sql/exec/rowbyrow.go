@@ -8,21 +8,22 @@ import (
 	"nodedb.internal/services/sql/value"
 )
 
-// Locks reports whether an expression acquires or releases advisory locks. Such an expression must
-// not be evaluated for rows that a LIMIT discards, because job queues rely on that.
+// Locks reports whether an expression acquires or releases advisory locks, or calls a volatile
+// user-defined function. Such an expression must not be evaluated for rows that a LIMIT discards,
+// because job queues rely on that.
 func Locks(e expr.Expr) (locks bool) {
 	expr.Walk(e, func(x expr.Expr) bool {
 		if c, ok := x.(*expr.Call); ok && !locks {
 			f := expr.Lookup(c.Func)
-			locks = f != nil && f.Volatility == expr.Volatile && strings.Contains(f.Name, "_advisory_")
+			locks = f != nil && f.Volatility == expr.Volatile && (c.Invoke != nil || strings.Contains(f.Name, "_advisory_"))
 		}
 		return !locks
 	})
 	return locks
 }
 
-// Paced returns an operator that yields input one row at a time if any of exprs uses advisory
-// locks. Otherwise it returns input unchanged.
+// Paced returns an operator that yields input one row at a time if Locks holds for any of
+// exprs. Otherwise it returns input unchanged.
 func Paced(input Operator, exprs ...Compiled) Operator {
 	for i := range exprs {
 		if exprs[i].locks {

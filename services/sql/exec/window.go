@@ -65,6 +65,7 @@ func NewWindowing(input []value.Type, partition []expr.Expr, order []expr.SortKe
 				c.orderInsensitive = c.orderInsensitive && a.Type.Kind != value.Float4 && a.Type.Kind != value.Float8
 			}
 		}
+		c.resumable = c.resumable || c.Steps != nil
 		if err = compileOptional(&c.filter, c.Filter); err != nil {
 			return nil, err
 		}

@@ -10,6 +10,8 @@ type AggCall struct {
 	Filter   Expr // nil if there is no FILTER clause
 	OrderBy  []SortKey
 	Typ      value.Type
+	// Steps is set for a user-defined aggregate, which only gateways can compute.
+	Steps *AggSteps
 }
 
 // SortKey orders rows by X. NullsFirst already includes PostgreSQL's default, which is NULLS LAST

@@ -14,10 +14,13 @@ func NewAggregate(call *AggCall) (Aggregate, error) {
 		return nil, dberr.New(dberr.UndefinedFunction, "function with OID %d does not exist", call.Func)
 	}
 	start, ok := f.impl.(fn.Start)
+	if call.Steps != nil {
+		start, ok = func(fn.Aggregation) Aggregate { return &definedState{steps: call.Steps} }, true
+	}
 	if !ok {
 		return nil, dberr.New(dberr.WrongObjectType, "function %s is not an aggregate", f.Name)
 	}
-	if len(call.Args) == 0 && len(f.Args) > 0 && f.Direct < 0 {
+	if len(call.Args) == 0 && len(f.Args) > 0 && f.Direct < 0 && call.Steps == nil {
 		return nil, dberr.New(dberr.Internal, "aggregate %s called without arguments", f.Name)
 	}
 	g := fn.Aggregation{Name: f.Name, Args: f.Args, Ret: call.Typ, Desc: len(call.OrderBy) > 0 && call.OrderBy[0].Desc}

@@ -220,8 +220,14 @@ func simplifyCase(x *Case) Expr {
 }
 
 // VolatilityOf returns the highest volatility among the functions in e. Parameters count as
-// immutable. Subqueries and outer references count as stable.
-func VolatilityOf(e Expr) Volatility {
+// immutable. Subqueries and outer references count as stable. So do immutable user-defined functions,
+// because they cannot be evaluated without a session.
+func VolatilityOf(e Expr) Volatility { return volatilityOf(e, Stable) }
+
+// DeclaredVolatility is like VolatilityOf, but takes user-defined functions as they are declared.
+func DeclaredVolatility(e Expr) Volatility { return volatilityOf(e, Immutable) }
+
+func volatilityOf(e Expr, ofInvoke Volatility) Volatility {
 	out := Immutable
 	weaken := func(v Volatility) {
 		if v == Volatile || v == Stable && out == Immutable {
@@ -233,6 +239,9 @@ func VolatilityOf(e Expr) Volatility {
 		case *Call:
 			if f := Lookup(x.Func); f != nil && !joinsFixedText(x) {
 				weaken(f.Volatility)
+			}
+			if x.Invoke != nil {
+				weaken(ofInvoke)
 			}
 		case *Cast:
 			if castIsStable(x) {

@@ -47,6 +47,8 @@ type Overload struct {
 	Kind   byte
 	RetSet bool
 	Direct int // arguments before WITHIN GROUP of an ordered-set aggregate, else -1
+	// Defined is set if the overload stands for a user-defined function in the resolution of a call.
+	Defined *Defined
 
 	impl any // one of the function signatures in package fn
 }
@@ -157,7 +159,7 @@ func buildRegistry() *registry {
 	for _, d := range slices.Concat(unnamedTable, relevance.Unnamed) {
 		r.byID[d.ID] = newOverload(d)
 	}
-	for _, f := range invokePlaceholders() {
+	for _, f := range append(invokePlaceholders(), definedAggregate) {
 		r.byID[f.ID] = f
 	}
 	slices.SortFunc(r.funcs, func(a, b *Overload) int { return cmp.Compare(a.ID, b.ID) })

@@ -7,7 +7,7 @@ import (
 
 func isPolymorphic(t value.Type) bool {
 	switch t.Kind {
-	case value.AnyElement, value.AnyArray, value.AnyNonArray, value.AnyCompatible, value.AnyCompatibleArray, value.Enum:
+	case value.AnyElement, value.AnyArray, value.AnyNonArray, value.AnyCompatible, value.AnyCompatibleArray, value.AnyCompatibleNonArray, value.Enum:
 		return t.Ref == 0
 	}
 	return false
@@ -71,7 +71,7 @@ func unifyPolymorphic(declared, actual []value.Type) (binding, error) {
 					WithDetail("%s versus %s", value.FormatType(a), value.FormatType(b.elem))
 			}
 			b.elem = e
-		case value.AnyCompatible:
+		case value.AnyCompatible, value.AnyCompatibleNonArray:
 			sawCompatible = true
 			if !isUnknown(a) {
 				common = append(common, a)
@@ -106,6 +106,9 @@ func unifyPolymorphic(declared, actual []value.Type) (binding, error) {
 			}
 			if t.Kind == value.Array {
 				for _, d := range declared {
+					if d.Kind == value.AnyCompatibleNonArray {
+						return b, dberr.New(dberr.DatatypeMismatch, "type matched to anycompatiblenonarray is an array type: %s", value.FormatType(t))
+					}
 					if d.Kind == value.AnyCompatibleArray {
 						return b, dberr.New(dberr.DatatypeMismatch, "could not find array type for data type %s", value.FormatType(t))
 					}
@@ -122,7 +125,7 @@ func (b *binding) resolveType(t value.Type) (value.Type, error) {
 		return t, nil
 	}
 	switch t.Kind {
-	case value.AnyCompatible:
+	case value.AnyCompatible, value.AnyCompatibleNonArray:
 		return b.compatible, nil
 	case value.AnyCompatibleArray:
 		return b.compatible.ArrayType(), nil

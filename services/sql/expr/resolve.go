@@ -34,6 +34,11 @@ type CallShape struct {
 	Names    []string // names of the last arguments: f(1, b => 2)
 	Variadic bool     // f(a, VARIADIC b)
 	Kind     byte     // restricts the search to this kind; 0 means any
+	// Defined lists the user-defined functions that compete with the built-in ones, or replace them if
+	// OnlyDefined is set. Domains then has the OID of each argument's domain, or 0.
+	Defined     []*Overload
+	OnlyDefined bool
+	Domains     []uint32
 }
 
 // candidate is an overload matched to the argument list of a call. args has one type per given
@@ -52,16 +57,22 @@ func ResolveFunc(name string, args []value.Type, shape CallShape) (Resolution, e
 	args = stripTypmods(args)
 	var cands []candidate
 	for _, f := range catalogue().byName[name] {
-		if shape.Kind != 0 && f.Kind != shape.Kind {
+		if shape.Kind != 0 && f.Kind != shape.Kind || shape.OnlyDefined {
 			continue
 		}
 		if c, ok := f.matchCall(len(args), shape); ok {
 			cands = append(cands, c)
 		}
 	}
-	cands = preferFixed(cands)
+	if cands = preferFixed(cands); shape.Defined != nil {
+		cands = withDefined(cands, len(args), shape)
+	}
 	for i := range cands {
+		// Defaults can make several user-defined functions fit exactly, which is ambiguous.
 		if slices.Equal(cands[i].args, args) {
+			if shape.Defined != nil && slices.ContainsFunc(cands[i+1:], func(c candidate) bool { return slices.Equal(c.args, args) }) {
+				break
+			}
 			return cands[i].buildResolution(args)
 		}
 	}
@@ -200,7 +211,7 @@ func (f *Overload) matchCall(n int, shape CallShape) (candidate, bool) {
 	if f.Variadic && !shape.Variadic && n >= len(f.Args) {
 		elem := f.Args[last]
 		if elem.Kind != value.Any {
-			elem = variadicElem(elem)
+			elem = VariadicElem(elem)
 			c.packFrom = last
 		}
 		c.args = append(c.args, f.Args[:last]...)
@@ -229,7 +240,8 @@ func (f *Overload) matchCall(n int, shape CallShape) (candidate, bool) {
 	return c, true
 }
 
-func variadicElem(t value.Type) value.Type {
+// VariadicElem returns the type of each argument that a variadic parameter of type t collects.
+func VariadicElem(t value.Type) value.Type {
 	switch t.Kind {
 	case value.AnyArray:
 		return value.Of(value.AnyElement)
@@ -438,6 +450,9 @@ func isPreferred(t value.Type) bool {
 
 func (c *candidate) buildResolution(args []value.Type) (Resolution, error) {
 	r := Resolution{Func: c.f, PackFrom: c.packFrom, Order: c.order, Spread: c.spread, Ret: c.f.Ret}
+	if c.f.Defined != nil { // Its defaults also determine polymorphic types, so the caller resolves them.
+		return r, nil
+	}
 	b, err := unifyPolymorphic(c.args, args)
 	if err != nil {
 		return Resolution{}, err

@@ -129,7 +129,7 @@ func SameBelowImplicitCasts(arg, x expr.Expr) bool {
 func sameValue(a, b value.Value) bool { return a == b }
 
 func SameAggregate(a, b *expr.AggCall) bool {
-	if a.Func != b.Func || a.Distinct != b.Distinct || len(a.Args) != len(b.Args) || len(a.OrderBy) != len(b.OrderBy) || !SameExpr(a.Filter, b.Filter) {
+	if a.Func != b.Func || a.Steps != nil && a.Steps.Routine != b.Steps.Routine || a.Distinct != b.Distinct || len(a.Args) != len(b.Args) || len(a.OrderBy) != len(b.OrderBy) || !SameExpr(a.Filter, b.Filter) {
 		return false
 	}
 	for i := range a.Args {

@@ -42,11 +42,18 @@ type outCol struct {
 // parts of e must first be replaced with their values on each execution.
 func CanPushDown(e expr.Expr) (ok, dynamic bool) {
 	ok = true
+	branches := 0 // the number of enclosing expressions that may skip the current one
 	var visit func(e expr.Expr) (columns bool)
 	visit = func(e expr.Expr) bool {
 		columns := false
-		for _, c := range expr.Children(nil, e) {
-			columns = visit(c) || columns
+		for i, c := range expr.Children(nil, e) {
+			branch := i > 0 && isChoice(e)
+			if branch {
+				branches++
+			}
+			if columns = visit(c) || columns; branch {
+				branches--
+			}
 		}
 		switch e := e.(type) {
 		case *expr.Column:
@@ -62,8 +69,10 @@ func CanPushDown(e expr.Expr) (ok, dynamic bool) {
 			switch {
 			case expr.IsGuarded(e):
 				return true
-			case f == nil || e.Invoke != nil || f.Volatility == expr.Volatile || f.RetSet:
+			case f == nil || f.Volatility == expr.Volatile || f.RetSet:
 				ok = false
+			case e.Invoke != nil: // The gateway calls it once, so it must not be one that the statement may skip.
+				ok, dynamic = ok && !columns && branches == 0, true
 			case f.Volatility == expr.Stable && columns:
 				ok = false
 			case f.Volatility == expr.Stable:
@@ -82,6 +91,15 @@ func CanPushDown(e expr.Expr) (ok, dynamic bool) {
 	}
 	visit(e)
 	return ok, dynamic
+}
+
+// isChoice reports whether e evaluates the operands after its first one only under a condition.
+func isChoice(e expr.Expr) bool {
+	switch e.(type) {
+	case *expr.Case, *expr.Coalesce:
+		return true
+	}
+	return false
 }
 
 // alwaysFalse reports whether one of the conditions is a constant that is not true.

@@ -302,5 +302,5 @@ func containsSort(r logical.Rel) bool {
 // mayFail reports whether an aggregate rejects some inputs, such as a NULL object key or arrays of
 // different sizes.
 func mayFail(c expr.AggCall) bool {
-	return len(c.Args) > 1 && expr.Lookup(c.Func).Name != "string_agg" || len(c.Args) == 1 && c.Args[0].Type().Kind == value.Array
+	return c.Steps != nil || len(c.Args) > 1 && expr.Lookup(c.Func).Name != "string_agg" || len(c.Args) == 1 && c.Args[0].Type().Kind == value.Array
 }

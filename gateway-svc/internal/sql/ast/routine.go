@@ -33,7 +33,7 @@ type Signature struct {
 //   - "language", "volatility", "parallel", "support": Text
 //   - "strict", "security" (definer), "leakproof", "window": On
 //   - "cost", "rows": Text, a number
-//   - "as": Text, and TextAt, the offset of its string literal
+//   - "as": Text, and TextAt, the offset of its string literal; On is set if a second string follows
 //   - "set": Set, in which RESET is represented as TO DEFAULT and RESET ALL has no name
 //   - "transform": none
 type RoutineOption struct {
@@ -110,3 +110,9 @@ type CommentRoutine struct {
 	Routine Signature
 	Text    string
 }
+
+func (*CreateRoutine) stmt()   {}
+func (*CreateAggregate) stmt() {}
+func (*AlterRoutine) stmt()    {}
+func (*DropRoutine) stmt()     {}
+func (*CommentRoutine) stmt()  {}

@@ -307,7 +307,7 @@ type Grant struct {
 	Type        ObjectType  // TABLE, SEQUENCE, SCHEMA, DATABASE, FUNCTION, ...
 	AllInSchema bool        // Names are schemas
 	Names       []Name
-	Arguments   [][]*TypeName // the argument types of each function; nil if not given
+	Routines    []Signature // has an entry for each of Names if they are routines
 	Grantees    []string
 	GrantOption bool // WITH GRANT OPTION, GRANT OPTION FOR
 	GrantedBy   string

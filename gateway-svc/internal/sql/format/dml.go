@@ -86,7 +86,7 @@ func (f *formatter) writeAssignments(list []ast.Assign) {
 }
 
 func (f *formatter) writeInsert(s *ast.Insert) {
-	if s.With != nil {
+	if s = applySwap(f, s); s.With != nil {
 		f.writeWith(s.With)
 	}
 	f.add(map[bool]string{true: "UPSERT INTO ", false: "INSERT INTO "}[s.Upsert])

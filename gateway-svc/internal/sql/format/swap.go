@@ -14,6 +14,14 @@ func Query(q *ast.Select, swap Swap) string {
 	return f.String()
 }
 
+// Statement returns a query, INSERT, UPDATE or DELETE as one line of SQL. It applies swap to each node,
+// and also to each *ast.Insert.
+func Statement(s ast.Stmt, swap Swap) string {
+	f := formatter{swap: swap, depth: 1}
+	f.writeStatement(s)
+	return f.String()
+}
+
 func applySwap[T any](f *formatter, node T) T {
 	if f.swap == nil || any(node) == nil {
 		return node
