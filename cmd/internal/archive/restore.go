@@ -64,7 +64,7 @@ func (l *loader) run(ctx context.Context) error {
 	}
 	// Users are restored last, in the same statement that clears the restore marker, because this
 	// changes the password of the user who runs the restore.
-	end := slices.Concat(l.m.Objects, l.m.legacyRoleMemberships(), l.policyObjects())
+	end := slices.Concat(slices.DeleteFunc(slices.Clone(l.m.Objects), isRoutine), l.m.legacyRoleMemberships(), l.policyObjects())
 	for i := range end {
 		if err := l.withNames(&end[i]); err != nil {
 			return err
@@ -168,7 +168,31 @@ func (l *loader) beginRestore(ctx context.Context) error {
 			}
 		}
 	}
-	return l.createCollections(ctx)
+	if err := l.createCollections(ctx); err != nil {
+		return err
+	}
+	return l.createRoutines(ctx)
+}
+
+// createRoutines creates the functions and procedures. They keep their IDs, so the collections that call
+// them can be created first. A routine in turn needs the new IDs of the tables whose row types it uses.
+func (l *loader) createRoutines(ctx context.Context) error {
+	for _, o := range l.m.Objects {
+		if !isRoutine(o) {
+			continue
+		}
+		if err := l.withNames(&o); err != nil {
+			return err
+		}
+		if err := l.createObjects(ctx, l.server, o); err != nil {
+			return err
+		}
+	}
+	return nil
+}
+
+func isRoutine(o backup.Object) bool {
+	return o.Record != nil && o.Record.Kind == catalog.Routines.Name()
 }
 
 // hasPostLoadConstraints reports whether c has any of the constraints that are added only after all its rows are

@@ -12,6 +12,9 @@ import (
 // there is none.
 func (o *Objects) Definition(fn string, oid uint32, column int, pretty bool) (string, bool) {
 	fn, of, _ := strings.Cut(fn, ":")
+	if r := o.snap.Routine(catalog.ID(oid)); r != nil && strings.HasPrefix(fn, "pg_get_function") {
+		return o.routineDefinition(fn, r, column)
+	}
 	switch fn {
 	case "pg_get_indexdef":
 		return o.indexDefinition(oid, column, pretty)
@@ -111,6 +114,9 @@ func (o *Objects) findComment(of string, oid uint32, column int) string {
 		if t, ok := o.findTrigger(oid); ok && t.ID == catalog.ID(oid) {
 			return t.Comment
 		}
+	}
+	if r := o.snap.Routine(catalog.ID(oid)); r != nil && (of == "" || of == "pg_proc") {
+		return r.Comment
 	}
 	if of == "pg_policy" {
 		return o.policyComment(oid)

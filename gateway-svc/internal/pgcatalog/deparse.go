@@ -19,7 +19,7 @@ func deparse(names expr.Catalog, c *catalog.Collection, x *catalog.Expr, pretty 
 }
 
 func (d deparser) render(x *catalog.Expr) string {
-	e, rest, err := expr.Decode(x.Bound)
+	e, rest, err := expr.Decode(x.AsWritten())
 	if err != nil || len(rest) > 0 {
 		return x.SQL
 	}
@@ -319,6 +319,10 @@ func (d *deparser) writeFunction(name string, args []expr.Expr, parent expr.Expr
 }
 
 func (d *deparser) writeCall(e *expr.Call) {
+	if e.Invoke != nil {
+		d.writeInvoke(e)
+		return
+	}
 	if o := operatorOf(e); o != nil {
 		if len(e.Args) == 2 {
 			d.writeExpr(e.Args[0], e)

@@ -5,7 +5,15 @@ import (
 	"nodedb.internal/services/sql/expr/extension"
 )
 
+// plpgsqlExtension is the OID of the extension that provides PL/pgSQL in PostgreSQL. Tools look for it, and
+// pg_dump omits it because of its low OID.
+const plpgsqlExtension = 13559
+
 func generateExtensions(m *rowGenerator) error {
+	err := m.emitRow(cols{"oid": plpgsqlExtension, "extname": "plpgsql", "extowner": firstSuperuser, "extnamespace": pgCatalogOID, "extversion": "1.0"})
+	if err != nil {
+		return err
+	}
 	for _, known := range extension.All {
 		e := catalog.Extensions.Get(m.v.Snapshot, known.Name)
 		if e == nil {
@@ -23,6 +31,10 @@ func generateExtensions(m *rowGenerator) error {
 }
 
 func availableExtensions(m *rowGenerator) error {
+	err := m.emitRow(cols{"name": "plpgsql", "default_version": "1.0", "installed_version": "1.0", "comment": "PL/pgSQL procedural language"})
+	if err != nil {
+		return err
+	}
 	for _, e := range extension.All {
 		r := cols{"name": e.Name, "default_version": e.Version, "comment": e.Comment}
 		if catalog.Extensions.Get(m.v.Snapshot, e.Name) != nil {

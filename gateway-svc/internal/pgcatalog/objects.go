@@ -164,6 +164,9 @@ func (o *Objects) Visible(k value.Kind, oid uint32) (visible, exists bool) {
 		t, ok := value.ByOID(oid)
 		return ok && o.qualifierOf(o.snap.ExtensionOfType(t)) == "", ok
 	case value.Regproc:
+		if r := o.snap.Routine(catalog.ID(oid)); r != nil {
+			return o.isRoutineVisible(r), true
+		}
 		ok := allFunctions().byID[oid] != nil
 		return ok, ok
 	}
@@ -173,6 +176,9 @@ func (o *Objects) Visible(k value.Kind, oid uint32) (visible, exists bool) {
 // RegName returns the name of an object, qualified with its schema if the unqualified name does not
 // resolve to it.
 func (o *Objects) RegName(k value.Kind, oid uint32) string {
+	if (k == value.Regproc || k == value.Regprocedure) && o.snap.Routine(catalog.ID(oid)) != nil {
+		return o.routineRegName(k, o.snap.Routine(catalog.ID(oid)))
+	}
 	switch k {
 	case value.Regclass:
 		r, ok := o.findRelationByOID(oid)
@@ -256,9 +262,9 @@ func (o *Objects) RegOID(k value.Kind, name string) (uint32, error) {
 	case value.Regclass:
 		return o.resolveRelation(parts)
 	case value.Regproc:
-		list := allFunctions().byName[last]
-		if len(parts) > 2 || len(parts) == 2 && parts[0] != pgCatalog {
-			list = nil
+		list, err := o.functionsNamed(parts)
+		if err != nil {
+			return 0, err
 		}
 		switch len(list) {
 		case 0:
@@ -411,11 +417,13 @@ func (o *Objects) resolveProcedure(text string) (uint32, error) {
 			args = append(args, int64(oid))
 		}
 	}
-	if len(parts) == 1 || len(parts) == 2 && parts[0] == pgCatalog {
-		for _, f := range allFunctions().byName[parts[len(parts)-1]] {
-			if slices.Equal(f.args, args) {
-				return f.oid, nil
-			}
+	named, err := o.functionsNamed(parts)
+	if err != nil {
+		return 0, err
+	}
+	for _, f := range named {
+		if slices.Equal(f.args, args) {
+			return f.oid, nil
 		}
 	}
 	return 0, dberr.New(dberr.UndefinedFunction, "function \"%s\" does not exist", text)

@@ -130,6 +130,9 @@ func (o *Objects) objectsToCheck(q fn.Question) (known catalog.Privileges, parts
 		var oid uint32
 		oid, err = o.oidOf(value.Regprocedure, q.Object)
 		g, found = functionSecurable(oid), allFunctions().byID[oid] != nil
+		if r := o.snap.Routine(catalog.ID(oid)); r != nil {
+			g, found = routineSecurable(r), true
+		}
 	case "database":
 		g = databaseSecurable(o.snap)
 		if found = matchesArg(q.Object, o.s.Database(), databaseOID); !found && byName(q.Object) {

@@ -248,12 +248,12 @@ func defaultText(c *catalog.Collection, col *catalog.Column, names expr.Catalog,
 	return literalText(afterDefault(e.SQL), col.Type)
 }
 
-// deparseWithCurrentNames renders a default that refers to relations, user-defined types or
-// functions of extensions. The stored SQL text cannot be used, because those objects may have been
+// deparseWithCurrentNames renders a default that refers to relations, user-defined types, user-defined
+// functions or functions of extensions. The stored SQL text cannot be used, because those objects may have been
 // renamed.
 func deparseWithCurrentNames(c *catalog.Collection, x *catalog.Expr, names expr.Catalog, pretty bool) (string, bool) {
 	e, rest, err := expr.Decode(x.Bound)
-	if err != nil || len(rest) > 0 || len(relationsOf(e)) == 0 && !hasDefined(e) && !callsExtension(e) {
+	if err != nil || len(rest) > 0 || len(relationsOf(e)) == 0 && !hasDefined(e) && !callsExtension(e) && !expr.HasInvoke(e) {
 		return "", false
 	}
 	var parent expr.Expr
@@ -416,7 +416,7 @@ func generateConstraints(m *rowGenerator) error {
 
 // columnsOf returns the columns that a stored expression refers to, in order of first appearance.
 func columnsOf(x *catalog.Expr) []int64 {
-	e, _, err := expr.Decode(x.Bound)
+	e, _, err := expr.Decode(x.AsWritten())
 	if err != nil {
 		return nil
 	}

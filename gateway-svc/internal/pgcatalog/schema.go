@@ -104,7 +104,7 @@ func readSchema() *Schema {
 	for name, f := range fixedSources() {
 		s.mustTable(name).fixed = f
 	}
-	for name, f := range withTypes(liveSources()) {
+	for name, f := range withSources(withSources(liveSources(), typeSources()), routineSources()) {
 		s.mustTable(name).live = f
 	}
 	return s

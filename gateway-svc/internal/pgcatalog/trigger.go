@@ -76,7 +76,6 @@ func (m *rowGenerator) triggerConstraints(c *catalog.Collection, base func(oid c
 // triggerDependencies emits the rows of pg_depend that make pg_dump write a table's triggers after the
 // objects that they use.
 func (m *rowGenerator) triggerDependencies(c *catalog.Collection) error {
-	procOID := m.t.of.mustTable("pg_proc").id
 	var rows []cols
 	for i := range c.Triggers {
 		t := &c.Triggers[i]

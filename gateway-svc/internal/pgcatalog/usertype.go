@@ -32,9 +32,9 @@ func typeSources() map[string]source {
 	}
 }
 
-// withTypes adds typeSources to all. In each table, they run after the existing source.
-func withTypes(all map[string]source) map[string]source {
-	for name, then := range typeSources() {
+// withSources adds more sources to all. In each table, they run after the existing source.
+func withSources(all, more map[string]source) map[string]source {
+	for name, then := range more {
 		first := all[name]
 		all[name] = func(m *rowGenerator) error {
 			if first != nil {

@@ -27,6 +27,8 @@ func (b *binder) planCreateExtension(p *physical.Prepared, q *ast.CreateExtensio
 	case q.Name == plpgsql && q.IfNotExists:
 		addNotice(p, dberr.DuplicateObject, "extension \"plpgsql\" already exists, skipping")
 		return nil
+	case q.Name == plpgsql:
+		return b.errorf(-1, dberr.DuplicateObject, "extension \"plpgsql\" already exists")
 	case known == nil:
 		var names []string
 		for _, e := range extension.All {
@@ -65,6 +67,8 @@ func (b *binder) dropExtensions(p *physical.Prepared, q *ast.Drop) error {
 				return err
 			}
 			names = append(names, name)
+		case name == plpgsql:
+			addWarning(p, dberr.Warning, "extension \"plpgsql\" is built in and is not dropped")
 		case q.IfExists:
 			addNotice(p, dberr.SuccessfulCompletion, "extension \"%s\" does not exist, skipping", name)
 		default:

@@ -15,7 +15,7 @@ type Printer struct {
 	// Type and Default return the name of a type and the text of a default as the session would
 	// write them.
 	Type    func(catalog.DeclaredType) string
-	Default func(*catalog.Expr) string
+	Default func(*catalog.Param) string
 }
 
 func keyword(k catalog.RoutineKind) string { return strings.ToUpper(string(k)) }
@@ -35,7 +35,7 @@ func (p Printer) Arguments(r *catalog.Routine, defaults bool) string {
 			text = "IN " + text
 		}
 		if defaults && param.Default != nil {
-			text += " DEFAULT " + p.Default(param.Default)
+			text += " DEFAULT " + p.Default(&param)
 		}
 		list = append(list, text)
 	}

@@ -260,24 +260,6 @@ func (p *parser) routineSignatures(of ast.ObjectType) []ast.Signature {
 	return list
 }
 
-// ParseSignature parses the name of a routine with an optional list of types, as in a regprocedure.
-func ParseSignature(text string) (ast.Signature, error) {
-	if err := checkText(text); err != nil {
-		return ast.Signature{}, err
-	}
-	p := newParser(text)
-	defer p.free()
-	p.lexStatement()
-	s := p.routineSignature("ROUTINE")
-	if p.k != tEOF {
-		p.reportUnexpected()
-	}
-	if p.failed != nil {
-		return s, p.failed
-	}
-	return s, nil
-}
-
 // alterRoutine reads ALTER FUNCTION, PROCEDURE, ROUTINE and AGGREGATE.
 func (p *parser) alterRoutine(at ast.At) ast.Stmt {
 	s := &ast.AlterRoutine{At: at, Type: ast.ObjectType(joinUpper(p.consume()))}

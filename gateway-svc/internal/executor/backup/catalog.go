@@ -89,6 +89,12 @@ func (x *statement) backupCatalog(ctx context.Context) error {
 			t := *v
 			t.Version = 0 // Version 0 makes the restore create the type instead of altering it.
 			objects = append(objects, backup.Object{Record: new(catalog.Types.Put(&t))})
+		case *catalog.Routine:
+			if !catalog.IsTemp(v.Schema) {
+				routine := *v
+				routine.Version = 0 // as for a type
+				objects = append(objects, backup.Object{Record: new(catalog.Routines.Put(&routine))})
+			}
 		case *catalog.User:
 			objects = append(objects, backup.Object{User: v})
 		case *catalog.Setting:

@@ -27,6 +27,9 @@ func withNames(snap *catalog.Snapshot, objects []backup.Object) []backup.Object 
 		switch v := valueOf(o.Record).(type) {
 		case *catalog.ACL:
 			o.On = names[catalog.Object{Kind: v.Object.Kind, ID: v.Object.ID}]
+			if r := snap.Routine(v.Object.ID); r != nil && catalog.IsTemp(r.Schema) {
+				continue
+			}
 			if o.On == nil && keepsID(v.Object.Kind) || o.On != nil && !catalog.IsTemp(o.On.Schema) {
 				acls = append(acls, o)
 			}
@@ -100,7 +103,7 @@ func (x *statement) remapIDs(ctx context.Context, o *backup.Object, roles restor
 		}
 	} else if isACL {
 		kind := acl.Object.Kind
-		ownerless = kind == catalog.FunctionObject || kind == catalog.DatabaseObject && x.session.Snapshot().DatabaseOwner() == ""
+		ownerless = kind == catalog.FunctionObject && !catalog.IsRoutineID(acl.Object.ID) || kind == catalog.DatabaseObject && x.session.Snapshot().DatabaseOwner() == ""
 	}
 	*o.Record, err = backup.RelocateRecord(*o.Record, func(d catalog.Dependency) (catalog.ID, error) {
 		switch id := d.On.ID; {
