@@ -2,10 +2,12 @@ package executor
 
 import (
 	"strings"
+	"sync/atomic"
 	"time"
 
 	"github.com/prometheus/client_golang/prometheus"
 
+	"nodedb.internal/gateway-svc/internal/graph/traverse"
 	"nodedb.internal/services/base/dberr"
 	"nodedb.internal/services/base/telemetry"
 	"nodedb.internal/services/rpc/rpcclient"
@@ -63,6 +65,13 @@ func (g *Gateway) Watch(r prometheus.Registerer) {
 	gauge("tables_with_triggers", "Tables and views that have a trigger that is not disabled.", func() float64 {
 		return float64(g.deps.Registries.For(g.deps.Catalog.Current().Committed()).TablesWithTriggers())
 	})
+	counter := func(name, help string, n *atomic.Uint64) {
+		r.MustRegister(prometheus.NewCounterFunc(prometheus.CounterOpts{
+			Namespace: "nodedb", Subsystem: "gateway", Name: name, Help: help,
+		}, func() float64 { return float64(n.Load()) }))
+	}
+	counter("graph_traversals_total", "Graph traversals and graph functions that were started.", &traverse.Runs)
+	counter("graph_edges_read_total", "Edges that graph traversals and graph functions have read from shards.", &traverse.EdgesRead)
 	gauge("cached_plans", "Query plans in the plan cache.", func() float64 { return float64(g.deps.Plans.Len()) })
 	gauge("plan_cache_hits", "Statements whose plan was found in the plan cache.", func() float64 { return float64(g.deps.Plans.Stats().Hits) })
 	gauge("plan_cache_misses", "Statements that had to be planned because their plan was not in the plan cache.", func() float64 { return float64(g.deps.Plans.Stats().Misses) })

@@ -250,7 +250,7 @@ func (x *execution) runBoundPlan(ctx context.Context, p *physical.Prepared, para
 	n, err := x.runIntoSink(ctx, p, remote, &physical.Execution{
 		C: c, Remote: remote, Snapshot: x.view.snap, Memory: memory,
 		Input: x.input, BufferInput: x.readsNeedIsolation(p), SessionObjects: x.req.SessionObjects, Sizes: x.g.deps.Stats,
-		TextStats: &x.g.textStats,
+		TextStats: &x.g.textStats, OldSnapshot: at != 0,
 	})
 	if closedByClient(ctx, p.Shape, err) || x.refused && remote.Committed() {
 		err = nil

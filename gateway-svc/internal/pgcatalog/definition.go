@@ -45,6 +45,8 @@ func (o *Objects) Definition(fn string, oid uint32, column int, pretty bool) (st
 		if query, ok := o.viewDefinition(oid); ok {
 			return "CREATE RULE \"_RETURN\" AS\n    ON SELECT TO " + o.RegName(value.Regclass, oid) + " DO INSTEAD " + query, true
 		}
+	case "pg_get_propgraphdef":
+		return o.graphDefinition(oid)
 	case "pg_get_viewdef":
 		// System views are not defined in SQL.
 		if t := o.schema.byID[catalog.ID(oid)]; t != nil && t.kind == "v" {

@@ -6,6 +6,7 @@ import (
 	"slices"
 	"strings"
 
+	"nodedb.internal/gateway-svc/internal/graph/graphdef"
 	"nodedb.internal/gateway-svc/internal/viewdef"
 	"nodedb.internal/services/schema/catalog"
 	"nodedb.internal/services/sql/expr"
@@ -27,6 +28,9 @@ func viewClass(r cols, c *catalog.Collection) {
 	if c.IsView() {
 		r["relkind"], r["relam"], r["relfilenode"], r["relreplident"], r["reltuples"] = "v", 0, 0, "n", -1
 	}
+	if c.IsGraph() {
+		r["relkind"], r["relhasrules"] = "g", false
+	}
 	if len(c.View.Options) > 0 {
 		r["reloptions"] = c.View.Options
 	}
@@ -34,11 +38,20 @@ func viewClass(r cols, c *catalog.Collection) {
 
 func (o *Objects) viewDefinition(oid uint32) (string, bool) {
 	c := o.snap.Collection(catalog.ID(oid))
-	if c == nil || c.View == nil {
+	if c == nil || c.View == nil || c.IsGraph() {
 		return "", false
 	}
 	text, err := viewdef.Text(o.snap, c, visibleTo(o))
 	return " " + text + ";", err == nil
+}
+
+func (o *Objects) graphDefinition(oid uint32) (string, bool) {
+	c := o.snap.Collection(catalog.ID(oid))
+	if c == nil || !c.IsGraph() {
+		return "", false
+	}
+	text, err := graphdef.Text(o.snap, c, visibleTo(o))
+	return text, err == nil
 }
 
 func visibleTo(session expr.Catalog) viewdef.Visible {
@@ -167,7 +180,7 @@ func generateRules(m *rowGenerator) error {
 
 // ruleDependencies emits the rows of pg_depend by which pg_dump orders views.
 func (m *rowGenerator) ruleDependencies(c *catalog.Collection) (err error) {
-	if c.View == nil {
+	if c.View == nil || c.IsGraph() {
 		return nil
 	}
 	err = m.emitRow(cols{

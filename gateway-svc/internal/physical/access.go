@@ -97,7 +97,7 @@ func keyIn(room []byte, c *catalog.Collection, vals []value.Value) plan.Key {
 	if c.HiddenKey || len(c.PartitionBy) > 0 {
 		return plan.Key{VShard: c.VShardOf(vals), Key: key}
 	}
-	return plan.Key{VShard: catalog.VShard(c.ID, key), Key: key}
+	return plan.Key{VShard: catalog.VShard(c.PlacementID(), key), Key: key}
 }
 
 // maxKeys is the maximum number of keys that the value lists of one access may produce.
@@ -261,7 +261,7 @@ func (a *Access) vshards(x *Execution, c *catalog.Collection) (shards []uint16, 
 	}
 	var seen [catalog.VShards / 64]uint64
 	ok, err := eachCombination(x, a.Partition, func(row []value.Value) {
-		v := catalog.VShard(c.ID, c.AppendKey(nil, row))
+		v := catalog.VShard(c.PlacementID(), c.AppendKey(nil, row))
 		if seen[v>>6]&(1<<(v&63)) == 0 {
 			seen[v>>6] |= 1 << (v & 63)
 			shards = append(shards, v)

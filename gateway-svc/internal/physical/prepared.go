@@ -185,6 +185,8 @@ type Execution struct {
 	Input Input
 	// BufferInput makes a write read all of its input before it writes anything. See openWriteInput.
 	BufferInput bool
+	// OldSnapshot is set if the statement may read at a timestamp that is older than its plan.
+	OldSnapshot bool
 	// SessionObjects is the session state that the frontend holds. It is nil unless
 	// Prepared.ReadsSessionObjects is set.
 	SessionObjects *rpcclient.SessionObjects

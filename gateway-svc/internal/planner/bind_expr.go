@@ -198,6 +198,9 @@ func (b *binder) columnRef(s *scope, e *ast.ColumnRef) (expr.Expr, error) {
 		if it == nil {
 			return nil, b.noItem(s, schema, name, e.Pos())
 		}
+		if it.variable != nil {
+			return nil, bareVariableError(b, it, e.Pos())
+		}
 		markCorrelated(s, level)
 		return b.wholeRow(it, e.Pos()), nil
 	}
@@ -244,6 +247,9 @@ func (b *binder) resolveColumnRef(s *scope, parts []string, offset int) (expr.Ex
 		it, level, err := b.findItem(s, "", parts[0], offset)
 		if it == nil || err != nil {
 			return nil, err
+		}
+		if it.variable != nil {
+			return nil, bareVariableError(b, it, offset)
 		}
 		markCorrelated(s, level)
 		return b.wholeRow(it, offset), nil

@@ -81,7 +81,12 @@ func (b *binder) fromItem(s *scope, t ast.TableExpr, left []*scopeItem) (logical
 	case *ast.SubqueryTable:
 		return b.bindDerivedTable(s, t, left)
 	case *ast.FuncTable:
+		if call := graphCall(t); call != nil {
+			return newGraphBinder(b, s, left).bindFunction(s, t, call)
+		}
 		return b.funcTable(s, t, left)
+	case *ast.GraphTable:
+		return newGraphBinder(b, s, left).bindTable(s, t)
 	case *ast.Join:
 		return b.bindJoin(s, t, left)
 	}
@@ -101,6 +106,9 @@ func (b *binder) bindTable(s *scope, t *ast.Table) (logical.Rel, *scopeItem, err
 	c, v, schema, err := b.lookupRelation(&t.Name)
 	if err != nil {
 		return nil, nil, err
+	}
+	if c != nil && c.IsGraph() {
+		return nil, nil, b.errorf(t.Name.Pos(), dberr.WrongObjectType, "\"%s\" is a property graph", c.Name).WithHint("Use GRAPH_TABLE to query it.")
 	}
 	u := b.newRelationUse(c)
 	b.requirePrivilege(u, catalog.SelectPrivilege)

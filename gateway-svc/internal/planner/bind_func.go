@@ -30,6 +30,9 @@ type setCalls struct {
 
 // bindCall binds a function call: plain, aggregate or set-returning.
 func (b *binder) bindCall(s *scope, e *ast.Func) (expr.Expr, error) {
+	if x, err := bindPathLength(b, s, e); x != nil || err != nil {
+		return x, err
+	}
 	switch candidates, err := b.routinesOnPath(e.Schema, e.Name); {
 	case err != nil:
 		return nil, b.withPosition(err, e.Pos())

@@ -125,6 +125,10 @@ func (b *binder) lockScans(r logical.Rel, ids logical.ColumnSet, l *ast.Locking)
 		return b.lockScans(r.Input, ids, l)
 	case *logical.SetFunc:
 		return b.lockScans(r.Input, ids, l)
+	case *logical.Traversal:
+		if ids == nil || optimize.Overlap(ids, logical.ColumnsOf(r)) {
+			return b.unsupportedError(-1, "%s is not supported with a graph traversal", lockName(l.Strength))
+		}
 	case *logical.Group, *logical.Distinct, *logical.Window, *logical.SetOp:
 		if ids == nil || optimize.Overlap(ids, logical.ColumnsOf(r)) {
 			return b.unsupportedError(-1, "%s is not allowed with a subquery or view that uses grouping, DISTINCT, window functions or set operations", lockName(l.Strength))

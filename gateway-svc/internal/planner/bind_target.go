@@ -146,6 +146,9 @@ func (b *binder) expandStar(s *scope, c *ast.ColumnRef) ([]target, error) {
 	if it == nil {
 		return nil, b.noItem(s, schema, name, c.Pos())
 	}
+	if it.variable != nil {
+		return nil, bareVariableError(b, it, c.Pos())
+	}
 	markCorrelated(s, level)
 	add(it)
 	return out, nil

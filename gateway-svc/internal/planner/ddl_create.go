@@ -84,6 +84,9 @@ func (b *binder) defineTable(p *physical.Prepared, q *ast.CreateTable, given map
 	if err := b.completePrimaryKey(c); err != nil {
 		return err
 	}
+	if err := placeWith(b, c.coll, q.PlacedWith); err != nil {
+		return err
+	}
 	if err := b.storedColumns(c); err != nil {
 		return err
 	}

@@ -15,7 +15,7 @@ import (
 // grantKinds maps the object type keywords of GRANT to object kinds.
 var grantKinds = map[ast.ObjectType]catalog.ObjectKind{
 	"TABLE": catalog.TableObject, "SEQUENCE": catalog.SequenceObject, "SCHEMA": catalog.SchemaObject,
-	"TYPE": catalog.TypeObject, "DOMAIN": catalog.TypeObject, "DATABASE": catalog.DatabaseObject,
+	ast.PropertyGraph: catalog.TableObject, "TYPE": catalog.TypeObject, "DOMAIN": catalog.TypeObject, "DATABASE": catalog.DatabaseObject,
 	"FUNCTION": catalog.FunctionObject, "ROUTINE": catalog.FunctionObject, "PROCEDURE": catalog.FunctionObject,
 }
 
@@ -38,8 +38,11 @@ func (b *binder) bindGrant(q *ast.Grant) (*catalog.GrantPrivileges, error) {
 		x.Objects = append(x.Objects, objects...)
 	}
 	known, _ := grantKinds[q.Type].Privileges()
-	if q.Type == "TABLE" { // ON TABLE also accepts sequences
+	switch q.Type {
+	case "TABLE": // ON TABLE also accepts sequences
 		known |= catalog.UsagePrivilege
+	case ast.PropertyGraph:
+		known = catalog.SelectPrivilege
 	}
 	return x, b.bindPrivileges(q, known, x)
 }
@@ -101,6 +104,15 @@ func (b *binder) grantedOn(q *ast.Grant, i int) (_ []catalog.Object, err error) 
 			return nil, err
 		}
 		o = r.Object()
+	case q.Type == ast.PropertyGraph:
+		c, err := b.findObject(n)
+		if err != nil {
+			return nil, err
+		}
+		if wrong := checkKind(c, q.Type); wrong != nil {
+			return nil, wrong
+		}
+		o = c.Object()
 	default:
 		o, err = b.grantedRelation(n, kind)
 	}

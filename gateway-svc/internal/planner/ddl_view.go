@@ -194,7 +194,7 @@ func setViewOptions(v *catalog.View, list []ast.Option, reset bool) error {
 // alterView plans one ALTER clause on c, the statement's private copy of a view. done is false for
 // clauses that are planned in the same way as for a table.
 func (b *binder) alterView(c *catalog.Collection, a *ast.AlterAction) (_ []catalog.Action, done bool, err error) {
-	plain := c.IsView()
+	plain := c.Kind() == "view"
 	switch options := a.Kind == ast.SetOptions || a.Kind == ast.ResetOptions; {
 	case plain && options:
 		v := *c.View
@@ -202,7 +202,7 @@ func (b *binder) alterView(c *catalog.Collection, a *ast.AlterAction) (_ []catal
 		return []catalog.Action{{SetView: &catalog.SetView{View: &v}}}, true, setViewOptions(&v, a.Options, a.Kind == ast.ResetOptions)
 	case a.Kind == ast.OwnerTo, a.Kind == ast.SetSchema, a.Kind == ast.AlterOther,
 		plain && (a.Kind == ast.SetDefault || a.Kind == ast.DropDefault),
-		!plain && (options || a.Kind == ast.SetStatistics || a.Kind == ast.SetStorage || a.Kind == ast.Tune):
+		!c.IsView() && (options || a.Kind == ast.SetStatistics || a.Kind == ast.SetStorage || a.Kind == ast.Tune):
 		return nil, false, nil
 	}
 	return nil, true, wrongKindError(c, "this ALTER action cannot be performed on relation \"%s\"")
@@ -214,7 +214,10 @@ func wrongKindError(c *catalog.Collection, format string) error {
 	return dberr.New(dberr.WrongObjectType, format, c.Name).WithDetail("This operation is not supported for %ss.", c.Kind())
 }
 
-func isView(t ast.ObjectType) bool { return t == "VIEW" || t == "MATERIALIZED VIEW" }
+// isView reports whether objects of the type are stored as a catalog.View.
+func isView(t ast.ObjectType) bool {
+	return t == "VIEW" || t == "MATERIALIZED VIEW" || t == ast.PropertyGraph
+}
 
 // checkKind returns an error unless a collection is of the object type that the statement names.
 func checkKind(c *catalog.Collection, t ast.ObjectType) *dberr.Error {

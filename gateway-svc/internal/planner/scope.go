@@ -81,6 +81,8 @@ const (
 	clauseExecute
 	clauseMergeWhen
 	clausePolicy
+	clauseGraph
+	clauseProperty
 	clauseCall
 	clauseTriggerWhen
 )
@@ -96,6 +98,7 @@ var clauseNames = [...]string{
 	clauseIndexPredicate: "index predicates", clauseGenerated: "column generation expressions",
 	clauseCall: "CALL arguments", clauseFilter: "FILTER", clauseFunctionFrom: "functions in FROM",
 	clauseExecute: "EXECUTE parameters", clauseMergeWhen: "MERGE WHEN conditions", clausePolicy: "policy expressions",
+	clauseGraph: "GRAPH_TABLE", clauseProperty: "property expressions",
 	clauseTriggerWhen: "trigger WHEN conditions",
 }
 
@@ -123,6 +126,8 @@ type scopeItem struct {
 	// doc is the document column of a schemaless collection. Names that do not match a column refer
 	// to its fields.
 	doc *scopeCol
+	// variable is set for a variable of a graph pattern, whose properties take the place of columns.
+	variable *graphVariable
 	// whole, if not nil, is the column that stands for the whole row, whatever columns the row will have.
 	whole *scopeCol
 }
@@ -278,6 +283,9 @@ func (b *binder) resolveQualified(s *scope, schema, table, name string, offset i
 	}
 	c, n := it.findColumn(name)
 	switch {
+	case it.variable != nil:
+		markCorrelated(s, level)
+		return it.variable.Property(name, offset)
 	case n > 1:
 		return nil, b.errorf(offset, dberr.AmbiguousColumn, "column reference \"%s\" is ambiguous", name)
 	case n == 1:

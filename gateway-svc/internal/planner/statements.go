@@ -37,6 +37,8 @@ func init() {
 	registerPlanner((*binder).planCreateSequence)
 	registerPlanner((*binder).planCreateIndex)
 	registerPlanner((*binder).planCreateView)
+	registerPlanner(planCreateGraph)
+	registerPlanner(planAlterGraph)
 	registerPlanner((*binder).planCreateSchema)
 	registerPlanner((*binder).planAlterSchema)
 	registerPlanner((*binder).planCreateExtension)

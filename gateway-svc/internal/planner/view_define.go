@@ -238,6 +238,10 @@ func (b *binder) defineColumn(s *scope, e *ast.ColumnRef, x expr.Expr) {
 			if table == "" && !it.byBareName || table != "" && (!it.byQualifiedName || it.name != table || schema != "" && it.schema != schema) {
 				continue
 			}
+			if it.variable != nil {
+				d.swaps[e] = &ast.ColumnRef{Parts: []string{it.variable.stored, name}}
+				return
+			}
 			if c, _ := it.findColumn(name); c != nil {
 				d.swaps[e] = c.stored
 				return

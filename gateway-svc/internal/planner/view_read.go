@@ -20,10 +20,18 @@ const (
 	maxViewText = 4 << 20
 )
 
-// inView calls bind with the query of a view, in the context of that view.
-func (b *binder) inView(c *catalog.Collection, bind func(*ast.Select) error) error {
+// countView counts the expansion of a view or a property graph against the statement's limits.
+func (b *binder) countView(c *catalog.Collection) error {
 	if b.views, b.viewText = b.views+1, b.viewText+len(c.View.Query); b.views > maxViews || b.viewText > maxViewText {
 		return dberr.New(dberr.StatementTooComplex, "the statement reads too many views, or their definitions are too long")
+	}
+	return nil
+}
+
+// inView calls bind with the query of a view, in the context of that view.
+func (b *binder) inView(c *catalog.Collection, bind func(*ast.Select) error) error {
+	if err := b.countView(c); err != nil {
+		return err
 	}
 	text, err := viewdef.Text(b.Snapshot, c, nil)
 	if err != nil {
@@ -36,13 +44,19 @@ func (b *binder) inView(c *catalog.Collection, bind func(*ast.Select) error) err
 	for _, s := range c.View.Sources {
 		b.addDependency(b.Snapshot.Collection(s.ID))
 	}
+	return b.inStoredText(c.View, text, viewdef.RunsAs(b.Snapshot, c), func() error { return bind(q) })
+}
+
+// inStoredText calls bind to bind syntax that comes from the stored query v, with the privileges of the
+// role runsAs.
+func (b *binder) inStoredText(v *catalog.View, text, runsAs string, bind func() error) error {
 	// The text qualifies every name that is not built in, so it needs no search path.
 	around, outer, inner := b.text, b.Context, *b.Context
 	inner.SearchPath, inner.Implied = nil, 0
 	b.Context, b.text, b.near, b.runes = &inner, text, 0, 0
 	as, view := b.as, b.routines.view
-	b.as, b.inViews, b.routines.view = viewdef.RunsAs(b.Snapshot, c), b.inViews+1, c.View
-	err = bind(q)
+	b.as, b.inViews, b.routines.view = runsAs, b.inViews+1, v
+	err := bind()
 	b.as, b.inViews, b.routines.view = as, b.inViews-1, view
 	b.Context, b.text, b.near, b.runes = outer, around, 0, 0
 	return clearPosition(err) // the position does not refer to the client's text

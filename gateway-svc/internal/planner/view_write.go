@@ -71,7 +71,7 @@ func (b *binder) whyNotUpdatable(s *scope, q *ast.Select) string {
 	case len(s.sets.calls) > 0:
 		why = "that return set-returning functions"
 	case len(s.items) == 1 && len(sources) > 0 && sources[0].Alias == aliasOf(s.items[0]):
-		if c := b.Snapshot.Collection(sources[0].ID); c.IsView() || c.Kind() == "table" {
+		if c := b.Snapshot.Collection(sources[0].ID); c.Kind() == "view" || c.Kind() == "table" {
 			return ""
 		}
 	}
@@ -86,7 +86,7 @@ func (b *binder) resolveWriteTarget(n *ast.Name, v verb) (*catalog.Collection, e
 	if err != nil {
 		return nil, err
 	}
-	if !c.IsView() || c.HasInsteadOf(verbEvents[v]) {
+	if !c.IsView() || c.IsGraph() || c.HasInsteadOf(verbEvents[v]) {
 		return c, b.checkWriteTarget(c)
 	}
 	t, cascaded := &viewChain{verb: v, uses: []*logical.RelationUse{b.newRelationUse(c)}}, false

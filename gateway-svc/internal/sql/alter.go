@@ -65,6 +65,9 @@ func (p *parser) parseAlter() ast.Stmt {
 		kwOperator, kwConversion, kwCollation, kwTablespace, kwServer, kwPublication,
 		kwSubscription, kwStatistics, kwText, kwAccess, kwEvent, kwLarge, kwSystem:
 	default:
+		if p.acceptPropertyGraph() {
+			return p.alterGraph(at)
+		}
 		if p.acceptRetentionPolicy() {
 			return p.alterRetentionPolicy(at)
 		}

@@ -21,6 +21,9 @@ func (p *parser) parseCreate() ast.Stmt {
 		return p.createReplaceable(at)
 	}
 	persistence := p.parsePersistence()
+	if p.acceptPropertyGraph() {
+		return p.createGraph(at, persistence)
+	}
 	switch p.k {
 	case kwTable:
 		return p.createTable(at, persistence, false)

@@ -46,6 +46,10 @@ func (p *parser) parseDrop() ast.Stmt {
 		kwEvent, kwTransform:
 		return p.skipUnsupported(at, "DROP "+p.objectWords())
 	default:
+		if p.acceptPropertyGraph() {
+			s.Type = ast.PropertyGraph
+			break
+		}
 		if p.acceptWord("timeseries") {
 			s.Type = "TIMESERIES"
 			break
@@ -126,11 +130,16 @@ func (p *parser) parseComment() ast.Stmt {
 		kwAccess, kwEvent, kwTransform, kwForeign, kwLarge:
 		return p.skipUnsupported(at, "COMMENT ON "+p.objectWords())
 	default:
-		if !p.acceptCollection() {
+		switch {
+		case p.acceptPropertyGraph():
+			s.Type = ast.PropertyGraph
+		case p.acceptCollection():
+			s.Type = "COLLECTION"
+		default:
 			p.reportUnexpected()
 			return nil
 		}
-		s.Type, s.Name = "COLLECTION", p.parseName()
+		s.Name = p.parseName()
 	}
 	p.expect(kwIs)
 	if s.IsNull = p.accept(kwNull); !s.IsNull {

@@ -205,6 +205,9 @@ func (p *parser) functionOrTable(at ast.At) ast.TableExpr {
 	if p.k == kwOnly {
 		return p.parseTable()
 	}
+	if p.isWord(0, "graph_table") && p.peek(1) == '(' {
+		return p.graphTable(at)
+	}
 	if p.isFunction() {
 		f := &ast.FuncTable{At: at, Funcs: []ast.FuncItem{{Func: p.parseWindowlessCall()}}}
 		p.functionTail(f)

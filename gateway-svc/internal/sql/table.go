@@ -59,6 +59,10 @@ func (p *parser) createTable(at ast.At, persistence ast.Persistence, collection 
 	if p.k == kwPartition {
 		s.PartitionBy = p.partitionBy(collection)
 	}
+	if p.acceptWord("placed") {
+		p.expect(kwWith)
+		s.PlacedWith = new(p.parseName())
+	}
 	if p.accept(kwUsing) {
 		s.Using = p.colID()
 	}

@@ -82,6 +82,12 @@ func (r *renaming) recordNames(node any) any {
 		r.aliases[n.Alias.Name]++
 	case *ast.FuncTable:
 		r.aliases[n.Alias.Name]++
+	case *ast.GraphTable:
+		r.aliases[n.Alias.Name]++
+	case *ast.PathPattern:
+		r.aliases[n.Variable]++
+	case *ast.PathElement:
+		r.aliases[n.Variable]++
 	case *ast.Join:
 		r.aliases[n.Alias.Name]++
 		r.aliases[n.UsingAlias.Name]++
@@ -141,6 +147,10 @@ func (r *renaming) renameNode(node any) any {
 		}
 		if n.Alias.Name == n.Name.Name && n.Alias.Columns == nil {
 			n.Alias.Name = ""
+		}
+	case *ast.GraphTable:
+		if it := r.items[n.Alias.Name]; it != nil {
+			n.Graph = it.name
 		}
 	case *ast.Func:
 		return r.renameCall(n)

@@ -149,6 +149,7 @@ func typeConversions(j *metagroup.Job) (all []*catalog.SetType) {
 func (b *changeBuilder) newReplacement(c *catalog.Collection) *catalog.Collection {
 	return nextVersion(c, func(n *catalog.Collection) {
 		n.Origin = n.Object().ID
+		n.KeepPlacement()
 		n.ID, n.Version, n.Life = b.allocateID(), 1, catalog.Building
 		if !n.HiddenKey {
 			n.PrimaryKeyID = b.allocateID() // Both collections exist for a while.

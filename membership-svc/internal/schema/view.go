@@ -54,7 +54,7 @@ func (b *changeBuilder) prepareView(n *catalog.Collection, a *catalog.Action) er
 	}
 	switch {
 	case a.SetView != nil:
-		if n.View == nil || a.SetView.View == nil {
+		if n.View == nil || a.SetView.View == nil || n.IsGraph() != (a.SetView.View.Graph != nil) {
 			return dberr.New(dberr.WrongObjectType, "%q is not a view", n.Name)
 		}
 		after := nextVersion(n, func(n *catalog.Collection) { applyAction(n, a) })
@@ -71,9 +71,14 @@ func (b *changeBuilder) prepareView(n *catalog.Collection, a *catalog.Action) er
 			return stillUsed("column "+expr.QuoteIdent(column)+" of "+describeCollection(n)+" because other objects depend on it", lines)
 		}
 	case a.SetType != nil:
-		if views, column := b.viewsUsingColumn(n, a.SetType.Column); len(views) > 0 {
+		if views := b.s.Catalog.FixingTypeOf(n.ID, a.SetType.Column); len(views) > 0 && n.Column(a.SetType.Column) != nil {
+			column := n.Column(a.SetType.Column).Name
+			detail := "rule _RETURN on %s depends on column %q"
+			if views[0].IsGraph() {
+				detail = "Other objects depend on %s, which uses column %q."
+			}
 			return dberr.New(dberr.FeatureNotSupported, "cannot alter type of a column used by a view or rule").
-				WithDetail("rule _RETURN on %s depends on column %q", describeCollection(views[0]), column)
+				WithDetail(detail, describeCollection(views[0]), column)
 		}
 	}
 	return nil

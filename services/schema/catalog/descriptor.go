@@ -108,6 +108,8 @@ type Collection struct {
 	Since uint64 `json:"since,omitempty"`
 	// Origin is the ID of the first collection in the chain that this one has replaced, or 0.
 	Origin ID `json:"origin,omitempty"`
+	// Placement replaces ID in the hash that assigns rows to vshards, unless it is 0. See PlacementID.
+	Placement ID `json:"placement,omitempty"`
 }
 
 // ColumnRef names a column of a collection.

@@ -75,7 +75,7 @@ func (k *ForeignKey) ParentVShard(parent *Collection, key []value.Value) uint16 
 		}
 		partition = value.AppendKey(partition, key[at], false, false)
 	}
-	return VShard(parent.ID, partition)
+	return VShard(parent.PlacementID(), partition)
 }
 
 // AsWritten reorders a slice that is parallel to a foreign key's Columns into the order of its SQL

@@ -152,7 +152,7 @@ func (c *Collection) HasInsteadOf(event TriggerEvents) bool {
 // CheckTriggerSupport returns an error unless the collection can have triggers.
 func (c *Collection) CheckTriggerSupport() error {
 	switch {
-	case c.Kind() != "table" && !c.IsView():
+	case c.Kind() != "table" && c.Kind() != "view":
 		return dberr.New(dberr.WrongObjectType, "relation \"%s\" cannot have triggers", c.Name).
 			WithDetail("This operation is not supported for %ss.", c.Kind())
 	case c.Engine.Lacks(Triggers):

@@ -25,6 +25,8 @@ type View struct {
 	Options []string `json:"options,omitempty"`
 	// Unpopulated is true for a materialized view WITH NO DATA.
 	Unpopulated bool `json:"unpopulated,omitempty"`
+	// Graph is set for a property graph.
+	Graph *Graph `json:"graph,omitempty"`
 }
 
 // ViewSource is one reference to a collection in a view's query.
@@ -52,6 +54,8 @@ func (c *Collection) Kind() string {
 	switch {
 	case c.IsSequence():
 		return "sequence"
+	case c.IsGraph():
+		return "property graph"
 	case c.IsView():
 		return "view"
 	case c.View != nil:

@@ -8,7 +8,7 @@ import (
 	"nodedb.internal/services/sql/value"
 )
 
-// VShard returns the virtual shard of a row: xxhash64 over the collection's ID (4 bytes,
+// VShard returns the virtual shard of a row: xxhash64 over the collection's PlacementID (4 bytes,
 // big-endian) and its encoded partition key, modulo VShards. The function must never change,
 // because it determines where rows are stored.
 func VShard(id ID, partitionKey []byte) uint16 {
@@ -19,6 +19,29 @@ func VShard(id ID, partitionKey []byte) uint16 {
 	d.Write(b[:])
 	d.Write(partitionKey)
 	return uint16(d.Sum64() % VShards)
+}
+
+// PlacementID returns the number with which the collection's rows are hashed. It starts as the
+// collection's ID. PLACED WITH copies it from another collection, so that rows with equal partition
+// keys share a vshard.
+func (c *Collection) PlacementID() ID {
+	if c.Placement != 0 {
+		return c.Placement
+	}
+	return c.ID
+}
+
+// CanSharePlacement reports whether the collection can be on either side of PLACED WITH.
+func (c *Collection) CanSharePlacement() bool {
+	return c.Engine == Document && c.View == nil && !c.HiddenKey && len(c.PrimaryKey) > 0
+}
+
+// KeepPlacement must be called before a collection gets a new ID in a rewrite or a restore. It makes
+// sure that the rows stay with those of the collections that were placed with it.
+func (c *Collection) KeepPlacement() {
+	if c.CanSharePlacement() {
+		c.Placement = c.PlacementID()
+	}
 }
 
 // HiddenVShard returns the vshard that a hidden row ID embeds.
@@ -59,7 +82,7 @@ func (c *Collection) VShardOf(key []value.Value) uint16 {
 	}
 	var buf [64]byte
 	if len(c.PartitionBy) == 0 {
-		return VShard(c.ID, c.AppendKey(buf[:0], key))
+		return VShard(c.PlacementID(), c.AppendKey(buf[:0], key))
 	}
 	enc := buf[:0]
 	for _, column := range c.PartitionBy {
@@ -69,7 +92,7 @@ func (c *Collection) VShardOf(key []value.Value) uint16 {
 			}
 		}
 	}
-	return VShard(c.ID, enc)
+	return VShard(c.PlacementID(), enc)
 }
 
 // On reports whether a node has a replica of the shard.

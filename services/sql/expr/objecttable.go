@@ -34,6 +34,7 @@ var objectTable = []fn.Def{
 	{1573, "pg_get_ruledef(oid) text", "s", definitionFunc("pg_get_ruledef")},
 	{1640, "pg_get_viewdef(text) text", "s", definitionFunc("pg_get_viewdef")},
 	{1641, "pg_get_viewdef(oid) text", "s", definitionFunc("pg_get_viewdef")},
+	{23600, "pg_get_propgraphdef(oid) text", "s", definitionFunc("pg_get_propgraphdef")},
 	{1642, "pg_get_userbyid(oid) name", "s", userByID},
 	{1643, "pg_get_indexdef(oid) text", "s", definitionFunc("pg_get_indexdef")},
 	{1662, "pg_get_triggerdef(oid) text", "s", definitionFunc("pg_get_triggerdef")},

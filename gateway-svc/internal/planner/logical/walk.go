@@ -38,6 +38,8 @@ func Inputs(r Rel) []Rel {
 		return []Rel{r.Left, r.Right}
 	case *Recursive:
 		return []Rel{r.First, r.Step}
+	case *Traversal:
+		return r.tables()
 	}
 	return nil
 }
@@ -114,6 +116,8 @@ func MapOwnExprs(r Rel, f func(expr.Expr) (expr.Expr, error)) error {
 				r.Calls[i] = c
 			}
 		}
+	case *Traversal:
+		list(r.Args)
 	case *Project:
 		list(r.Exprs)
 	case *Filter:

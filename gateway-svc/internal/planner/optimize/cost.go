@@ -196,6 +196,8 @@ func (lo *Lowerer) computeEstimate(r logical.Rel) (e logical.Estimate) {
 		return logical.Estimate{Rows: max(1, minScanRows*lo.estimateSelectivity(r.Conds, logical.ColumnsOf(r))), Work: minScanRows * entryCost}
 	case *logical.Values:
 		return logical.Estimate{Rows: float64(len(r.Rows))}
+	case *logical.Traversal:
+		return r.Plan.Estimate(r, traversalLowerer{lo})
 	case *logical.WorkRead:
 		return logical.Estimate{Rows: defaultElements}
 	case *logical.CTERead:

@@ -60,6 +60,8 @@ func (opt *Optimizer) isRereadable(r logical.Rel, size *int) bool {
 		ok = r.Lock == plan.NoLock && r.Collection.Engine.Has(catalog.Lookups)
 	case *logical.Lock, *logical.Limit: // a limit may return different rows each time
 		ok = false
+	case *logical.Traversal: // Its inputs do not count, because they are not planned again for each join order.
+		below, ok = nil, !opt.CallsVolatile(r)
 	case *logical.Distinct:
 		ok = r.On == nil
 	case *logical.CTERead:

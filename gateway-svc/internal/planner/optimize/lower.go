@@ -54,6 +54,7 @@ type Lowered struct {
 // lower lowers r. need holds the columns that the operators above r use.
 func (lo *Lowerer) lower(r logical.Rel, need logical.ColumnSet) (Lowered, error) {
 	r = lo.orderJoins(r)
+	lo.opt.noteIgnoredDuplicates(r)
 	l, err := lo.lowerAsIs(r, need)
 	if _, scan := r.(*logical.Scan); scan && l.Open != nil {
 		lo.recordEstimate(l.Open.Read, r)
@@ -102,6 +103,8 @@ func (lo *Lowerer) lowerAsIs(r logical.Rel, need logical.ColumnSet) (Lowered, er
 		return lo.LowerCTE(r, need)
 	case *logical.Recursive:
 		return lo.lowerRecursive(r)
+	case *logical.Traversal:
+		return lo.lowerTraversal(r, need)
 	case *logical.WorkRead:
 		n := &physical.WorkRead{Slot: r.Recursive.Slot, Name: r.Recursive.Name, Out: logical.TypesOf(r.Out)}
 		var cols Layout
@@ -186,6 +189,9 @@ func (lo *Lowerer) lowerSubquery(q *expr.Subquery, cols Layout) (expr.Expr, erro
 	}
 	if sub.copies++; sub.copies > maxCopies {
 		return nil, dberr.New(dberr.StatementTooComplex, "subqueries are nested too deeply")
+	}
+	if lo.opt.HasTraversals && (q.Kind == expr.Exists || q.Kind == expr.InAny || q.Kind == expr.InAll) {
+		logical.IgnoreDuplicates(sub.Rel)
 	}
 	inner := &Lowerer{opt: lo.opt, Plan: lo.Plan, outer: append(append([]Layout(nil), lo.outer...), cols)}
 	l, err := inner.lowerAndClose(sub.Rel, inner.allColumns(sub.Rel))

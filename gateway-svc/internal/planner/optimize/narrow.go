@@ -69,6 +69,8 @@ func (opt *Optimizer) withConds(r logical.Rel, conds []expr.Expr) logical.Rel {
 		}
 		w := *x
 		w.Input, r = sink(w.Input, (&logical.TopN{Input: x, By: w.By}).Below), &w
+	case *logical.Traversal:
+		r, up = opt.narrowTraversal(x, conds)
 	case *logical.SetOp:
 		s := *x
 		conds = slices.DeleteFunc(slices.Clone(conds), opt.isProbe) // one input may be unable to use the probes

@@ -40,8 +40,10 @@ type Optimizer struct {
 	Inputs
 	// Subqueries are the subqueries in the statement's expressions, indexed by expr.Subquery.ID.
 	Subqueries []*Subquery
-	nextCol    int
-	cache      *memo // created by the first estimate
+	// HasTraversals is set if the statement contains a logical.Traversal of a path pattern.
+	HasTraversals bool
+	nextCol       int
+	cache         *memo // created by the first estimate
 }
 
 // Subquery is a subquery of an expression.

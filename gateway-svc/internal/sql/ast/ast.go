@@ -19,7 +19,7 @@ type Expr interface {
 	expr()
 }
 
-// TableExpr is an item of FROM: *Table, *FuncTable, *SubqueryTable or *Join.
+// TableExpr is an item of FROM: *Table, *FuncTable, *SubqueryTable, *GraphTable or *Join.
 type TableExpr interface {
 	Pos() int
 	tableExpr()

@@ -31,6 +31,7 @@ type CreateTable struct {
 	// is just a list of columns.
 	PartitionBy *PartitionBy
 	PartitionOf *PartitionOf
+	PlacedWith  *Name
 	With        []Option
 	OnCommit    string // "", "DROP", "DELETE ROWS", "PRESERVE ROWS"
 	Tablespace  string

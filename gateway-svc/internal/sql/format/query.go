@@ -258,6 +258,8 @@ func (f *formatter) writeTable(t ast.TableExpr) {
 		f.writeAlias(t.Alias)
 	case *ast.FuncTable:
 		f.writeFuncTable(t)
+	case *ast.GraphTable:
+		f.writeGraphTable(t)
 	case *ast.Join:
 		f.writeJoin(t)
 	case *ast.UnsupportedTable:

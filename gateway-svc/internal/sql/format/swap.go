@@ -2,8 +2,8 @@ package format
 
 import "nodedb.internal/gateway-svc/internal/sql/ast"
 
-// Swap returns the node to write instead of an Expr, TableExpr, *Select or *TypeName. The result is
-// the node itself or another node of the same category.
+// Swap returns the node to write instead of an Expr, TableExpr, *Select, *TypeName, *PathPattern or
+// *PathElement. The result is the node itself or another node of the same category.
 type Swap func(node any) any
 
 // Query returns a query as SQL. If swap is not nil, it is applied to each node, and the outermost
@@ -19,6 +19,13 @@ func Query(q *ast.Select, swap Swap) string {
 func Statement(s ast.Stmt, swap Swap) string {
 	f := formatter{swap: swap, depth: 1}
 	f.writeStatement(s)
+	return f.String()
+}
+
+// SwappedExpr returns an expression as SQL, after applying swap to each node.
+func SwappedExpr(x ast.Expr, swap Swap) string {
+	f := formatter{swap: swap}
+	f.writeExpr(x)
 	return f.String()
 }
 
