@@ -61,9 +61,11 @@ func ToClientError(err error) ClientError {
 	if code, ok := clientCodes[e.Code]; ok {
 		e.Code = code
 	}
-	info := e.Code.Info()
-	e.Message = cmp.Or(e.Message, info.Name)
-	return ClientError{Error: &e, Info: *info, Fatal: fatalCodes[e.Code]}
+	info := *e.Code.Info()
+	if info.SQLState = e.ReportedState(); e.Code != dberr.RaiseException { // RAISE can have an empty message.
+		e.Message = cmp.Or(e.Message, info.Name)
+	}
+	return ClientError{Error: &e, Info: info, Fatal: fatalCodes[e.Code]}
 }
 
 // Retry returns what the client may retry: "request", the whole "transaction", or "no" if retrying

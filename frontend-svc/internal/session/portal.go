@@ -189,6 +189,9 @@ func (s *Session) executePart(ctx context.Context, p *Portal, limit uint32, out 
 		if err := s.buildRequest(req, p, true); err != nil {
 			return err
 		}
+		if err := s.pausePortals(); err != nil {
+			return err
+		}
 		s.startPortal(ctx, p, s.limits.StreamBytes, false, req)
 		if s.status == rpcclient.Idle {
 			s.status, s.implicit = rpcclient.Open, true
@@ -218,6 +221,9 @@ func (s *Session) executePart(ctx context.Context, p *Portal, limit uint32, out 
 		return err
 	}
 	if !end {
+		if err := s.settings.sendNotices(p.stream.takeNotices(), out); err != nil {
+			return err
+		}
 		return out.Suspended()
 	}
 	res, err := s.endStream(ctx, p, out)
@@ -281,6 +287,9 @@ func (s *Session) endStream(ctx context.Context, p *Portal, out Output) (*rpccli
 		return nil, err
 	}
 	p.ran = true
+	if err := s.settings.sendNotices(p.stream.takeNotices(), out); err != nil {
+		return nil, err
+	}
 	res, err := p.stream.res, p.stream.err
 	if err != nil {
 		s.noteRequestLost(false)
@@ -375,6 +384,9 @@ func (s *Session) fetchFromCursor(ctx context.Context, f *rpcclient.Fetch, out O
 	n, end, err := p.stream.takeRows(f.Count, rows)
 	if lateErr := late(); err == nil && !end {
 		err = lateErr
+	}
+	if err == nil {
+		err = s.settings.sendNotices(p.stream.takeNotices(), out)
 	}
 	if err != nil || !end || p.ran {
 		return n, err

@@ -19,8 +19,9 @@ import (
 // error, which takes precedence over the error that the gateway returns. ErrEnough is not recorded,
 // because it only makes the statement complete without further rows.
 type sink struct {
-	out Output
-	err error
+	out      Output
+	settings *settings
+	err      error
 }
 
 func (k *sink) recordError(err error) error {
@@ -43,6 +44,15 @@ func (k *sink) CopyOut(columns int, binary bool) error {
 
 // CopyOutData forwards COPY data.
 func (k *sink) CopyOutData(p []byte) error { return k.recordError(k.out.CopyOutData(p)) }
+
+// Notices forwards the notices of a running statement, and makes the Output send them now.
+func (k *sink) Notices(notices []rpcclient.Notice) error {
+	err := k.settings.sendNotices(notices, k.out)
+	if out, ok := k.out.(interface{ Flush() error }); ok && err == nil {
+		err = out.Flush()
+	}
+	return k.recordError(err)
+}
 
 // Script runs one or more statements. Several statements run in one implicit transaction block, and
 // the first error rolls it back and skips the rest.
@@ -136,16 +146,8 @@ func (s *Session) run(ctx context.Context, req *rpcclient.GatewayRequest, out Ou
 		s.closePortalsForRollbackTo(req.SQL)
 	}
 	if s.streams > 0 && mayWrite(req.SQL) {
-		// Open portals must not see later writes, so wait until each has finished or is blocked.
-		for _, p := range s.portals {
-			if p.stream == nil {
-				continue
-			}
-			late := s.timedPortal(p)
-			p.stream.quiesce()
-			if err := late(); err != nil {
-				return nil, err
-			}
+		if err := s.pausePortals(); err != nil {
+			return nil, err
 		}
 	}
 	if req.Implicit && s.status == rpcclient.Idle && beginsTransaction(req.SQL) {
@@ -153,7 +155,7 @@ func (s *Session) run(ctx context.Context, req *rpcclient.GatewayRequest, out Ou
 	}
 	ctx, done := s.withStatementTimeout(ctx)
 	defer done()
-	s.sink = sink{out: out}
+	s.sink = sink{out: out, settings: &s.settings}
 	res, err := s.gw.Execute(ctx, req, &s.sink)
 	if err == nil && res.NeedsPrepared != "" {
 		if req.Prepared, err = s.preparedForExecute(res.NeedsPrepared); err != nil {
@@ -197,6 +199,22 @@ func (s *Session) run(ctx context.Context, req *rpcclient.GatewayRequest, out Ou
 		return nil, s.timeoutError(ctx, err)
 	}
 	return res, nil
+}
+
+// pausePortals waits until the statement of each open portal has finished or is blocked, because it
+// must not see later writes.
+func (s *Session) pausePortals() error {
+	for _, p := range s.portals {
+		if p.stream == nil {
+			continue
+		}
+		late := s.timedPortal(p)
+		p.stream.quiesce()
+		if err := late(); err != nil {
+			return err
+		}
+	}
+	return nil
 }
 
 // errNoGatewayForBegin ends a session whose BEGIN reached no gateway. An error would not be
@@ -428,10 +446,11 @@ func endsTransaction(sql string) bool {
 	return false
 }
 
-// mayWrite reports whether a statement may modify rows. A false positive costs only a wait.
+// mayWrite reports whether a statement may modify rows, as a query does through a function. A false
+// positive costs only a wait.
 func mayWrite(sql string) bool {
 	switch sqlword.First(sql) {
-	case "fetch", "move", "close", "declare", "select", "values", "table", "show", "set", "reset",
+	case "fetch", "move", "close", "show", "set", "reset",
 		"commit", "end", "abort", "rollback", "savepoint", "release", "deallocate", "prepare":
 		return false
 	}

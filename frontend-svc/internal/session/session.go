@@ -330,14 +330,7 @@ func (s *Session) applyResult(res *rpcclient.Result, out Output) error {
 	if len(res.Settings) > 0 || len(res.Unset) > 0 {
 		s.applySettings(res.Settings, res.Unset)
 	}
-	for i := range res.Notices {
-		if s.settings.allowsNotice(&res.Notices[i]) {
-			if err := out.Notice(&res.Notices[i]); err != nil {
-				return err
-			}
-		}
-	}
-	return nil
+	return s.settings.sendNotices(res.Notices, out)
 }
 
 // undoChanges restores the settings that a lost transaction block had changed.

@@ -207,3 +207,15 @@ func severityRank(s string) int {
 func (t *settings) allowsNotice(n *rpcclient.Notice) bool {
 	return n.Severity == "INFO" || severityRank(n.Severity) >= t.minMessages
 }
+
+// sendNotices passes the notices that client_min_messages allows to out.
+func (t *settings) sendNotices(notices []rpcclient.Notice, out Output) error {
+	for i := range notices {
+		if t.allowsNotice(&notices[i]) {
+			if err := out.Notice(&notices[i]); err != nil {
+				return err
+			}
+		}
+	}
+	return nil
+}

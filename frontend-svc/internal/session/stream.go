@@ -30,6 +30,9 @@ type stream struct {
 	closed  bool // no more rows will be fetched
 	blocked bool // Batch is waiting for space in the queue
 	ended   bool
+	// notices waits for the next fetch. It has at most limit bytes, and later notices are dropped.
+	notices     []rpcclient.Notice
+	noticeBytes int
 	// whole is set if all rows must fit in the queue, as for a WITH HOLD cursor. over is set if they
 	// exceeded limit.
 	whole, over bool
@@ -70,7 +73,7 @@ func runRecovering(f func() (*rpcclient.Result, error)) (res *rpcclient.Result, 
 	return f()
 }
 
-var _ rpcclient.Sink = (*stream)(nil)
+var _ rpcclient.NoticeSink = (*stream)(nil)
 
 // Columns stores the description of the rows.
 func (t *stream) Columns(cols []rpcclient.Column) error {
@@ -104,6 +107,25 @@ func (t *stream) Batch(b *value.Batch) error {
 	t.addBytes(c.Bytes())
 	t.changed.Broadcast()
 	return nil
+}
+
+// Notices queues notices.
+func (t *stream) Notices(notices []rpcclient.Notice) error {
+	t.mu.Lock()
+	defer t.mu.Unlock()
+	for i := 0; i < len(notices) && t.noticeBytes < t.limit; i++ {
+		t.notices, t.noticeBytes = append(t.notices, notices[i]), t.noticeBytes+notices[i].Size()
+	}
+	return nil
+}
+
+// takeNotices removes and returns the queued notices.
+func (t *stream) takeNotices() []rpcclient.Notice {
+	t.mu.Lock()
+	defer t.mu.Unlock()
+	notices := t.notices
+	t.notices, t.noticeBytes = nil, 0
+	return notices
 }
 
 // addBytes accounts for n more bytes of queued rows. The caller holds t.mu.

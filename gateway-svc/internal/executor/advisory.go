@@ -20,7 +20,10 @@ func (x *execution) sessionLocks(ctx context.Context) (*locks.Session, error) {
 	if r == nil || x.input != nil { // No response would report the change to the frontend.
 		return nil, unsupportedError("using a session-level advisory lock in this kind of statement")
 	}
-	if x.sets = true; r.locks == nil {
+	if err := x.forbidRetry(); err != nil {
+		return nil, err
+	}
+	if r.locks == nil {
 		r.locks = x.g.deps.Locks.Session(x.req.Locks)
 	}
 	return r.locks, nil

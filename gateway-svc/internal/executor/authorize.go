@@ -30,7 +30,7 @@ func (x *execution) authorize(needs []plan.RequiredPrivilege) (wire.Principal, e
 	if role == nil || !role.Superuser || slices.ContainsFunc(needs, func(n plan.RequiredPrivilege) bool { return n.As != "" }) {
 		by.RequiredPrivileges = needs
 	}
-	if snap.Viewer() != "" {
+	if x.addDefiner(&by); snap.Viewer() != "" {
 		by.Draft = x.openTxn().DraftID()
 	}
 	return by, nil

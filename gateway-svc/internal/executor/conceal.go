@@ -11,7 +11,7 @@ import (
 // concealValues removes from an error's detail the values that the current user may not read.
 func (x *execution) concealValues(err error) error {
 	e, ok := dberr.As(err)
-	if !ok || e.Row == nil && !strings.HasPrefix(e.Detail, "Key (") {
+	if !ok || e.Traced || e.Row == nil && !strings.HasPrefix(e.Detail, "Key (") {
 		return err
 	}
 	told := *e

@@ -30,15 +30,16 @@ type copyIn struct {
 	block   *block
 	env     *value.Env // settings that affect how values are parsed
 
-	batch  *value.Batch // being filled
-	places *places      // input positions of the rows in batch
-	rows   chan copyRows
-	taken  *places // input positions of the rows that the insert received last
-	wrong  error   // input error that ended the rows; valid once rows is closed
-	cancel context.CancelCauseFunc
-	done   chan struct{} // closed when the insert has ended; tag and err are valid from then on
-	tag    string
-	err    error
+	batch   *value.Batch // being filled
+	places  *places      // input positions of the rows in batch
+	rows    chan copyRows
+	taken   *places // input positions of the rows that the insert received last
+	wrong   error   // input error that ended the rows; valid once rows is closed
+	cancel  context.CancelCauseFunc
+	done    chan struct{} // closed when the insert has ended; tag and err are valid from then on
+	tag     string
+	notices []rpcclient.Notice // of triggers
+	err     error
 	// committed is the input position of the last row that a batched COPY has committed. It is valid
 	// once done is closed.
 	committed string
@@ -141,7 +142,8 @@ func (x *execution) runCopyInsert(ctx context.Context, c *copyIn, s *ast.Copy, p
 		}
 		return inner.runPlan(ctx, p, nil)
 	})
-	c.tag = inner.res.Tag
+	inner.warnOfOmittedNotices()
+	c.tag, c.notices = inner.res.Tag, inner.res.Notices
 }
 
 // Next returns the next rows that the client has sent. It makes copyIn the input of the insert.
@@ -198,7 +200,7 @@ func (g *Gateway) CopyData(ctx context.Context, req *rpcclient.CopyDataRequest) 
 		s.copy = nil
 	}
 	s.mu.Unlock()
-	x.res.Tag = c.tag
+	x.res.Tag, x.res.Notices = c.tag, c.notices
 	x.completeResult(ctx, err)
 	x.recordStatement(c.text, time.Since(c.began))
 	return x.res, nil

@@ -179,8 +179,13 @@ type errAhead struct{ error }
 // Unwrap returns the underlying error.
 func (e errAhead) Unwrap() error { return e.error }
 
-// runFetch runs FETCH and MOVE. Cursors go forward only.
-func (x *execution) runFetch(s *ast.Fetch) error {
+// runFetch runs FETCH and MOVE. The cursors of DECLARE go forward only.
+func (x *execution) runFetch(ctx context.Context, s *ast.Fetch) error {
+	if c := x.block.routineCursors().Find(s.Cursor); c != nil {
+		return x.fetchRoutineCursor(ctx, c, s)
+	} else if x.nested != nil {
+		return errNotRoutineCursor(s.Cursor)
+	}
 	n := s.Count
 	forward := n >= 0
 	switch s.Direction {
@@ -210,9 +215,16 @@ func (x *execution) runFetch(s *ast.Fetch) error {
 
 // closeCursor runs CLOSE.
 func (x *execution) closeCursor(s *ast.CloseCursor) error {
-	if s.All {
-		x.res.Session = append(x.res.Session, rpcclient.SessionAction{CloseAll: true})
+	switch cursors := x.block.routineCursors(); {
+	case s.All:
+		if cursors.CloseSince(0); x.nested == nil {
+			x.res.Session = append(x.res.Session, rpcclient.SessionAction{CloseAll: true})
+		}
 		return x.setTag("CLOSE CURSOR ALL")
+	case cursors.Close(s.Name):
+		return x.setTag("CLOSE CURSOR")
+	case x.nested != nil:
+		return errNotRoutineCursor(s.Name)
 	}
 	x.res.Session = append(x.res.Session, rpcclient.SessionAction{CloseCursor: s.Name})
 	return x.setTag("CLOSE CURSOR")

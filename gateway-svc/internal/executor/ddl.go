@@ -14,6 +14,9 @@ func (x *execution) changeAll(ctx context.Context, p *physical.Prepared) error {
 	if err := x.mayChange(p.Changes); err != nil {
 		return err
 	}
+	if err := x.checkRoutineBodies(ctx, p); err != nil {
+		return err
+	}
 	all := func() error {
 		if err := x.lockAltered(ctx, p); err != nil {
 			return err

@@ -98,10 +98,13 @@ func (x *execution) describeBackup(_ context.Context, s *ast.Backup) (*rpcclient
 	return &rpcclient.Description{Params: backup.Params(s), Columns: backup.Columns(s)}, nil
 }
 
-// describeFetch names the cursor, because only the frontend knows its columns.
+// describeFetch names a cursor of DECLARE, because only the frontend knows its columns.
 func (x *execution) describeFetch(_ context.Context, s *ast.Fetch) (*rpcclient.Description, error) {
 	if s.Move {
 		return &rpcclient.Description{}, nil
+	}
+	if c := x.block.routineCursors().Find(s.Cursor); c != nil {
+		return &rpcclient.Description{Columns: cursorColumns(c)}, nil
 	}
 	return &rpcclient.Description{Cursor: s.Cursor}, nil
 }

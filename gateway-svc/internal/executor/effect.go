@@ -68,7 +68,7 @@ func (x *execution) effectOfPlan(p *physical.Prepared) wire.Effect {
 	switch {
 	case x.req.Session.Block != wire.NoBlock:
 		return wire.NoEffect
-	case p.Root == nil, p.Once:
+	case p.Root == nil, p.Once, p.Shape.Nests && p.Shape.Writes == physical.None:
 		return wire.AnyEffect
 	case p.Shape.Writes != physical.None:
 		return wire.KeyedEffect

@@ -97,6 +97,7 @@ type Gateway struct {
 	textStats      textstats.Cache
 
 	columnAdders columnAdders
+	programs     programCache
 
 	keyspaces   *keyspace.Runner
 	sessionless sessionlessRequests
@@ -141,34 +142,50 @@ type execution struct {
 	view sessionView
 	// meter counts the memory for parsing and planning. It is nil for the gateway's own statements.
 	meter *planmem.Meter
-	// readAt is the statement's read timestamp. It is set when a plan turns out to use an index that
-	// is newer than that timestamp, so that the next plan avoids the index. Zero puts no restriction
-	// on the plan.
-	readAt uint64
 	// statsDeadline is the deadline for waiting for statistics. It is set when they are first needed.
 	statsDeadline time.Time
 	// block is the transaction block that the statement runs in, or nil.
 	block *block
-	// locks holds the locks of a statement outside a block, and within is the statement's
-	// transaction.
-	locks  locks.Holder
-	within *txn.Txn
-	waited bool // the statement had to wait for a table lock
+	// locks holds the locks of a statement outside a block.
+	locks locks.Holder
+	// input yields the rows of COPY FROM.
+	input physical.Input
+	// raised collects the statement's notifications until it ends.
+	raised *notify.Pending
+	sets   bool // the statement has had an effect that a rollback does not undo, so it must not be retried
+	statementState
+
+	// runner is nil until the statement needs a routine. output is set while it can call one.
+	runner *routineRunner
+	output *routineOutput
+	// running is the innermost plan that can enclose other statements, or nil.
+	running        *runningPlan
+	definer        definerCall
+	ranRoutine     bool
+	noticeBytes    int  // of the notices that routines have added to the result
+	noticesOmitted bool // a routine has raised more notices than the result can hold
+}
+
+// statementState is the part of an execution that each statement of a routine has for itself.
+type statementState struct {
+	nested *nestedStatement // nil for the client's statement
+	// readAt is the statement's read timestamp. It is set when a plan turns out to use an index that
+	// is newer than that timestamp, so that the next plan avoids the index. Zero puts no restriction
+	// on the plan.
+	readAt uint64
+	within *txn.Txn // the statement's transaction
+	waited bool     // the statement had to wait for a table lock
 	// plan is the plan being run, and by is the authorization that its storage requests carry.
 	plan *physical.Prepared
 	by   wire.Principal
 	// logged is what the audit log contains about that plan.
 	logged auditedPlan
-	// input yields the rows of COPY FROM.
-	input physical.Input
-	// raised collects the statement's notifications until it ends.
-	raised *notify.Pending
 	// described is set once the columns have been sent to the sink.
 	described bool
 	columns   []rpcclient.Column
-	delivered bool // rows have been sent to the sink
-	sets      bool // the statement called setval() or changed session locks, so it must not be retried
-	refused   bool // the sink accepts no more rows because the client is gone
+	delivered bool  // rows have been sent to the sink
+	refused   bool  // the sink accepts no more rows because the client is gone
+	affected  int64 // the row count of the last plan
 }
 
 // Execute runs one statement.
@@ -316,6 +333,7 @@ func (x *execution) completeResult(ctx context.Context, err error) {
 		x.res.Err = x.resolveTypeNames(x.concealValues(explainCancellation(ctx, err)))
 		x.res.Tag = ""
 	}
+	x.warnOfOmittedNotices()
 	x.handOverLocks(ctx)
 	x.view.reportSettings()
 	x.res.Catalog = x.g.deps.Catalog.Current().Schema

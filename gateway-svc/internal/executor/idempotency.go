@@ -78,7 +78,10 @@ func (x *execution) replayPlan(ctx context.Context, p *physical.Prepared, params
 	case p.Columns == nil:
 		x.res.Tag = p.Tag(s.Affected)
 		return nil
-	case s.Affected > 0 && !s.HasRows() || p.Shape.Parts:
+	case x.nests(p) && s.Affected == 0 && !p.Shape.Parts: // Running the plan would fire its triggers again.
+		x.res.Tag = p.Tag(0)
+		return x.sendColumns(p.Columns)
+	case x.nests(p) || s.Affected > 0 && !s.HasRows() || p.Shape.Parts:
 		return dberr.New(dberr.FeatureNotSupported, "the rows that this statement returned were not stored")
 	}
 	params, err := x.bindParams(p, params)

@@ -101,7 +101,7 @@ func isIdentity(name string) bool {
 // RESET.
 func (x *execution) setIdentity(setting string, user *string, local bool) error {
 	if x.view.as != "" {
-		return dberr.New(dberr.InsufficientPrivilege, "cannot set parameter \"%s\" within security-restricted operation", setting)
+		return x.identityIsFixed(setting)
 	}
 	if user != nil && (setting != roleSetting || *user != noRole) {
 		rights := x.privileges()

@@ -174,7 +174,7 @@ func (x *execution) stillPlanned(ctx context.Context, p *physical.Prepared) erro
 // why.
 func (x *execution) failAfterLockError(ctx context.Context, why error) error {
 	b := x.block
-	if b == nil {
+	if b == nil || x.inStableRoutine() { // A STABLE function fails the block only through its caller.
 		return why
 	}
 	b.mu.Lock()

@@ -20,6 +20,8 @@ type Metrics struct {
 	failures   *prometheus.CounterVec
 	seconds    prometheus.Histogram
 	triggers   *prometheus.CounterVec
+
+	routineCalls, nestedStatements, caughtErrors prometheus.Counter
 }
 
 // NewMetrics returns Metrics, registered with r unless that is nil.
@@ -40,8 +42,14 @@ func NewMetrics(r prometheus.Registerer) *Metrics {
 			Buckets: prometheus.ExponentialBuckets(0.0001, 4, 10),
 		}),
 	}
+	counter := func(name, help string) prometheus.Counter {
+		return prometheus.NewCounter(prometheus.CounterOpts{Namespace: "nodedb", Subsystem: "gateway", Name: name, Help: help})
+	}
+	m.routineCalls = counter("routine_calls_total", "Calls of functions, procedures and DO blocks. Inlined functions are not called.")
+	m.nestedStatements = counter("routine_statements_total", "SQL statements that functions, procedures and DO blocks have run.")
+	m.caughtErrors = counter("routine_errors_caught_total", "Errors that EXCEPTION blocks have caught.")
 	if r != nil {
-		r.MustRegister(m.statements, m.failures, m.seconds, m.triggers)
+		r.MustRegister(m.statements, m.failures, m.seconds, m.triggers, m.routineCalls, m.nestedStatements, m.caughtErrors)
 	}
 	return m
 }
@@ -88,3 +96,9 @@ func (m *Metrics) observeStatement(res *rpcclient.Result, d time.Duration) {
 }
 
 func (m *Metrics) countFiring(t *catalog.Trigger) { m.triggers.WithLabelValues(string(t.Timing)).Inc() }
+
+func (m *Metrics) countRoutineWork(calls, statements, caught int) {
+	m.routineCalls.Add(float64(calls))
+	m.nestedStatements.Add(float64(statements))
+	m.caughtErrors.Add(float64(caught))
+}

@@ -92,15 +92,21 @@ func (x *execution) dispatchNotifications(err error, end func(error) error) erro
 	return err
 }
 
+// moveNotificationsToBlock adds the statement's notifications so far to its block, which must exist.
+func (x *execution) moveNotificationsToBlock() error {
+	return x.dispatchNotifications(nil, func(err error) error { return err })
+}
+
 // onlyNotifies reports whether the session's block has notifications but will leave no commit
 // record on any shard.
 func (s *session) onlyNotifies() bool {
 	s.mu.Lock()
 	b := s.block
 	s.mu.Unlock()
-	if b == nil {
-		return false
-	}
+	return b != nil && b.onlyNotifies()
+}
+
+func (b *block) onlyNotifies() bool {
 	b.mu.Lock()
 	defer b.mu.Unlock()
 	return len(b.raised.All()) > 0 && (b.txn == nil || !b.txn.Recorded())

@@ -10,6 +10,7 @@ import (
 	"nodedb.internal/gateway-svc/internal/physical"
 	"nodedb.internal/gateway-svc/internal/sql"
 	"nodedb.internal/gateway-svc/internal/sql/ast"
+	"nodedb.internal/gateway-svc/internal/trigger"
 	"nodedb.internal/gateway-svc/internal/txn"
 	"nodedb.internal/services/base/backoff"
 	"nodedb.internal/services/base/clock"
@@ -83,7 +84,7 @@ func (x *execution) runPlanned(ctx context.Context, stmt ast.Stmt) error {
 // planAndRun plans and runs a statement. It retries if the catalog or a leader changed and the
 // statement has had no effect yet.
 func (x *execution) planAndRun(ctx context.Context, plan func() (*physical.Prepared, error), params []value.Value) error {
-	for attempt := 0; ; attempt++ {
+	for attempt, notices := 0, len(x.res.Notices); ; attempt++ {
 		p, err := plan()
 		if err != nil {
 			return err
@@ -91,15 +92,28 @@ func (x *execution) planAndRun(ctx context.Context, plan func() (*physical.Prepa
 		if err = x.runPlan(ctx, p, params); errors.Is(err, error(errIndexTooNew)) || errors.Is(err, error(errReplan)) {
 			continue // x.readAt is now set, or the catalog snapshot is newer.
 		}
-		if err == nil || !x.retryWithRewrite(p, err) && !x.prepareRetry(ctx, p, err, attempt) {
+		if err == nil {
+			return nil
+		}
+		if again, err := x.awaitRetry(ctx, p, err, attempt); !again {
 			return err
 		}
-		if id, held := catalog.HeldBy(err); held {
-			if err := x.view.awaitDDL(ctx, id); err != nil {
-				return err
-			}
+		x.res.Notices = x.res.Notices[:notices]
+	}
+}
+
+// awaitRetry waits until a statement that failed with err can be retried. If it must not be, awaitRetry
+// returns false and the error to report.
+func (x *execution) awaitRetry(ctx context.Context, p *physical.Prepared, err error, attempt int) (bool, error) {
+	if !x.retryWithRewrite(p, err) && !x.prepareRetry(ctx, p, err, attempt) {
+		return false, err
+	}
+	if id, held := catalog.HeldBy(err); held {
+		if err := x.view.awaitDDL(ctx, id); err != nil {
+			return false, err
 		}
 	}
+	return true, nil
 }
 
 // errIndexTooNew means that a plan uses an index that was built after the statement's snapshot, and so
@@ -113,6 +127,9 @@ func (x *execution) prepareRetry(ctx context.Context, p *physical.Prepared, err 
 	_, held := catalog.HeldBy(err)
 	if attempt >= x.g.cfg.Replans && !copied && !held || x.delivered || x.sets || ctx.Err() != nil {
 		return false
+	}
+	if touchesTxn := p.Root != nil || x.view.altered; touchesTxn && (x.nested != nil || x.ranRoutine && x.block != nil) {
+		return false // A new transaction would lack the work of the enclosing statements and of the routine.
 	}
 	changed := false
 	switch dberr.CodeOf(err) {
@@ -158,8 +175,16 @@ func (x *execution) prepareRetry(ctx context.Context, p *physical.Prepared, err 
 
 // runPlan authorizes a plan, takes its locks and runs it, without retrying.
 func (x *execution) runPlan(ctx context.Context, p *physical.Prepared, params []value.Value) error {
-	if x.effectOfPlan(p).Exceeds(x.req.Expected) {
+	switch {
+	case x.nested != nil:
+		if err := x.checkNestedPlan(p); err != nil {
+			return err
+		}
+	case x.output != nil: // runEnclosingPlan has checked the effect.
+	case x.effectOfPlan(p).Exceeds(x.req.Expected):
 		return errUnexpected
+	case p.Root != nil && (p.Shape.Calls || x.nests(p)):
+		return x.runEnclosingPlan(ctx, p, params)
 	}
 	if err := x.checkReadOnly(p); err != nil {
 		return err
@@ -167,7 +192,7 @@ func (x *execution) runPlan(ctx context.Context, p *physical.Prepared, params []
 	if err := x.authorizePlan(p); err != nil {
 		return err
 	}
-	if x.block == nil {
+	if x.block == nil && x.nested == nil {
 		defer x.g.deps.Locks.RollbackTo(&x.locks, 0)
 	}
 	if p.Root == nil {
@@ -184,6 +209,9 @@ func (x *execution) runPlan(ctx context.Context, p *physical.Prepared, params []
 	if p.ReadsSessionObjects && x.req.SessionObjects == nil {
 		x.res.NeedsSessionObjects = true
 		return nil
+	}
+	if len(p.Variables) > 0 {
+		params = p.VariableValues(x.nested.values)
 	}
 	params, err := x.bindParams(p, params)
 	if err != nil {
@@ -203,7 +231,13 @@ func (x *execution) runBoundPlan(ctx context.Context, p *physical.Prepared, para
 	st := txn.Statement{
 		Snapshot: x.view.snap, Shape: p.Shape, By: x.by, TimeZone: x.view.timeZoneName(), Now: microsSinceEpoch(c.TxnTime),
 		LockTimeout: x.view.durationSetting("lock_timeout"), Key: x.idempotencyKey(), Resolved: s, Session: x.req.Session.ID.Short(), Tables: keyTables{x},
-		ReadAhead: x.mayRunAhead() && p.Shape.Writes == physical.None && !p.Shape.Locks,
+		Replica: x.view.isReplica(),
+	}
+	st.Shape.Nests = x.nests(p)
+	st.Encloses = st.Shape.Nests || x.nested != nil && x.nested.streams
+	st.ReadAhead = x.nested == nil && !st.Shape.Nests && p.Shape.Writes == physical.None && !p.Shape.Locks && x.mayRunAhead()
+	if p.Shape.Calls { // The functions read too.
+		st.Shape.Reads = physical.Many
 	}
 	if p.AsOf != nil {
 		if st.AsOf, err = asOf(c, p.AsOf); err != nil {
@@ -220,6 +254,14 @@ func (x *execution) runBoundPlan(ctx context.Context, p *physical.Prepared, para
 	}
 	if p.Once && p.Shape.Writes != physical.None { // No shard may commit before the notifications are announced.
 		st.Shape.Writes = physical.Many
+	}
+	if x.inStableRoutine() {
+		t, err = x.runner.shareSnapshot(ctx, &st)
+	} else {
+		err = x.running.beforeNested(ctx, p)
+	}
+	if err != nil {
+		return err
 	}
 	x.within = t
 	at := st.AsOf
@@ -242,18 +284,28 @@ func (x *execution) runBoundPlan(ctx context.Context, p *physical.Prepared, para
 	}
 	memory := x.g.deps.Memory.Budget(x.view.memorySetting("work_mem"))
 	defer memory.Close()
-	st.C, st.Memory = c, memory
+	if st.C, st.Memory = c, memory; st.Shape.Nests {
+		st.Nesting = &physical.Nesting{Triggers: trigger.NewQueue(c, memory, triggerSession{x})}
+	}
 	remote, err := t.Statement(ctx, st)
 	if err != nil {
 		return err
 	}
+	if st.Encloses || p.Shape.Calls {
+		x.running = &runningPlan{outer: x.running, plan: p, stmt: remote, nesting: st.Nesting}
+		defer func() { x.running = x.running.outer }()
+	}
 	n, err := x.runIntoSink(ctx, p, remote, &physical.Execution{
-		C: c, Remote: remote, Snapshot: x.view.snap, Memory: memory,
+		Nesting: st.Nesting, C: c, Remote: remote, Snapshot: x.view.snap, Memory: memory,
 		Input: x.input, BufferInput: x.readsNeedIsolation(p), SessionObjects: x.req.SessionObjects, Sizes: x.g.deps.Stats,
 		TextStats: &x.g.textStats, OldSnapshot: at != 0,
 	})
-	if closedByClient(ctx, p.Shape, err) || x.refused && remote.Committed() {
+	if x.nested != nil && errors.Is(err, errLoopLeft) ||
+		x.nested == nil && !st.Shape.Nests && closedByClient(ctx, p.Shape, err) || x.refused && remote.Committed() {
 		err = nil
+	}
+	if x.affected = n; st.Passive {
+		return remote.Finish(ctx, n, err)
 	}
 	if err == nil && !remote.Committed() {
 		err = x.g.deps.Locks.Check(ctx, x.lockHolder())
@@ -289,13 +341,16 @@ func (x *execution) readsNeedIsolation(p *physical.Prepared) bool {
 	}
 	b.mu.Lock()
 	defer b.mu.Unlock()
-	return b.wrote > 0
+	return b.wrote > 0 || x.running.writes()
 }
 
 // runIntoSink runs the plan and sends its rows to the sink.
 func (x *execution) runIntoSink(ctx context.Context, p *physical.Prepared, remote *txn.Stmt, run *physical.Execution) (int64, error) {
 	if p.Columns == nil {
 		return p.Run(ctx, run, nil)
+	}
+	if x.output != nil && x.nested == nil {
+		return x.output.run(ctx, p, run)
 	}
 	if r, ok := x.sink.(rpcclient.Reader); ok && x.block == nil && p.Shape.Writes == physical.None {
 		r.Reads()
@@ -331,6 +386,9 @@ func (x *execution) sendColumns(cols []rpcclient.Column) error {
 
 // rowSender returns a function that sends batches of result rows to the sink.
 func (x *execution) rowSender(ctx context.Context, cols []rpcclient.Column, c *expr.Ctx) func(*value.Batch) error {
+	if x.nested != nil {
+		return x.nested.Batch
+	}
 	names := newNameResolver(cols, x.resultFormats(), c)
 	if x.req.Operation != nil {
 		names.keepDefined()
@@ -441,7 +499,7 @@ func (x *execution) evalContext(ctx context.Context, params []value.Value) *expr
 	now := clock.Now()
 	c := &expr.Ctx{
 		Context: ctx, Env: x.view.valueEnv(), Params: params, TxnTime: now, StmtTime: now,
-		Session: &x.view, Catalog: x.objects(), Sequences: sequenceFuncs{x}, Types: x.typesFor(ctx),
+		Session: &x.view, Catalog: x.objects(), Sequences: sequenceFuncs{x}, Routines: routineCalls{x}, Types: x.typesFor(ctx),
 	}
 	if b := x.block; b != nil {
 		c.TxnTime = b.began

@@ -158,6 +158,9 @@ func (v *sessionView) planBy(ctx context.Context, f func(*planner.Context) (*phy
 			NoRowSecurity: v.noRowSecurity(), Replica: v.isReplica(), Meter: v.x.meter,
 		}
 		v.x.meter.StartPass(0)
+		if n := v.x.nested; n != nil {
+			c.Variables = n.variables
+		}
 		c.SessionUser, c.Setting = v.SessionUser(), v.getSetting
 		c.Env = func() *value.Env {
 			env := *v.valueEnv()

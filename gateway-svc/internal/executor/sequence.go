@@ -163,7 +163,9 @@ func (s sequenceFuncs) Set(ctx context.Context, oid uint32, v int64, called bool
 	if v < c.Sequence.Min || v > c.Sequence.Max {
 		return dberr.New(dberr.NumericValueOutOfRange, "setval: value %d is out of bounds for sequence \"%s\" (%d..%d)", v, c.Name, c.Sequence.Min, c.Sequence.Max)
 	}
-	s.x.sets = true
+	if err := s.x.forbidRetry(); err != nil {
+		return err
+	}
 	if err := s.x.moveSequence(ctx, by, c.ID, v, called); err != nil {
 		return err
 	}

@@ -9,6 +9,7 @@ import (
 
 	"nodedb.internal/gateway-svc/internal/locks"
 	"nodedb.internal/gateway-svc/internal/notify"
+	"nodedb.internal/gateway-svc/internal/plpgsql/interp"
 	"nodedb.internal/gateway-svc/internal/txn"
 	"nodedb.internal/services/auth/audit"
 	"nodedb.internal/services/base/clock"
@@ -335,9 +336,10 @@ type block struct {
 	counters []counter // the last entry for a sequence is the current one
 	saved    []savepoint
 	raised   *notify.Pending
-	trail    *auditTrail // nil if the block has no data access entries in the audit log
-	cursor   string      // the query of the last DECLARE
-	over     bool        // the session has ended
+	trail    *auditTrail     // nil if the block has no data access entries in the audit log
+	cursor   string          // the query of the last DECLARE
+	cursors  *interp.Cursors // the cursors that routines have opened, or nil
+	over     bool            // the session has ended
 }
 
 // beginOptions are the transaction modes of a block.
@@ -368,6 +370,7 @@ type savepoint struct {
 	raised   int
 	locks    locks.Savepoint
 	audited  int
+	cursors  int
 	readOnly bool // the block's mode, which both ROLLBACK TO and RELEASE restore
 }
 
@@ -478,6 +481,7 @@ func (b *block) rollback(ctx context.Context) error {
 	b.mu.Lock()
 	t, trail := b.txn, b.trail
 	b.txn, b.trail = nil, nil
+	b.cursors.CloseSince(0)
 	b.mu.Unlock()
 	defer trail.recordOutcomeAfter(ctx, 0, audit.RolledBack)
 	if t == nil {

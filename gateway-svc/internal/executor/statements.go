@@ -20,6 +20,10 @@ func statementHandlers() []statementHandler {
 		handler[*ast.Truncate]{run: (*execution).runTruncate},
 		handler[*ast.Copy]{run: (*execution).runCopy},
 
+		// Routines.
+		handler[*ast.Do]{run: (*execution).runDo},
+		handler[*ast.Call]{run: (*execution).runCall, describe: (*execution).describeCall},
+
 		// Transactions. execution.statement runs BEGIN, COMMIT and the like before it enters a block.
 		handler[*ast.Transaction]{effect: transactionEffect},
 		handler[*ast.SetTransaction]{run: withoutContext((*execution).setTransaction), effect: noEffect},
@@ -37,7 +41,7 @@ func statementHandlers() []statementHandler {
 		handler[*ast.Execute]{run: (*execution).runExecute, describe: (*execution).describeExecute},
 		handler[*ast.Deallocate]{run: withoutContext((*execution).runDeallocate), effect: noEffect},
 		handler[*ast.DeclareCursor]{run: withoutContext((*execution).runDeclare)},
-		handler[*ast.Fetch]{run: withoutContext((*execution).runFetch), describe: (*execution).describeFetch},
+		handler[*ast.Fetch]{run: (*execution).runFetch, describe: (*execution).describeFetch},
 		handler[*ast.CloseCursor]{run: withoutContext((*execution).closeCursor)},
 
 		// Notifications.
@@ -85,7 +89,5 @@ func statementHandlers() []statementHandler {
 
 		// Statements that are parsed but not supported.
 		handler[*ast.Unsupported]{run: func(_ *execution, _ context.Context, s *ast.Unsupported) error { return unsupportedError(s.Name) }},
-		handler[*ast.Do]{run: func(*execution, context.Context, *ast.Do) error { return unsupportedError("DO") }},
-		handler[*ast.Call]{run: func(*execution, context.Context, *ast.Call) error { return unsupportedError("CALL") }},
 	}
 }

@@ -166,7 +166,7 @@ func (x *execution) detachBlock(b *block) {
 
 // commitBlock commits the block's transaction. The block ends whatever the outcome.
 func (x *execution) commitBlock(ctx context.Context, b *block) (err error) {
-	if err := panics.Catch(func() error { return x.fireDeferredTriggers(ctx, b, true) }); err != nil {
+	if err := panics.Catch(func() error { return x.finishDeferredWork(ctx, b) }); err != nil {
 		return errors.Join(err, x.rollbackBlock(ctx, b))
 	}
 	if t := b.openTxn(); t != nil { // Do all waiting first, before notifications are announced and leases are checked.
@@ -188,6 +188,7 @@ func (x *execution) commitBlock(ctx context.Context, b *block) (err error) {
 		return errors.Join(err, x.rollbackBlock(ctx, b))
 	}
 	x.detachBlock(b)
+	b.routineCursors().CloseSince(0)
 	b.mu.Lock()
 	t, trail := b.txn, b.trail
 	b.txn, b.trail = nil, nil
@@ -200,7 +201,7 @@ func (x *execution) commitBlock(ctx context.Context, b *block) (err error) {
 			}
 		}()
 		defer x.finalizeDDL(ctx, t)
-		t.SetIdempotencyKey(x.idempotencyKey(), 0)
+		t.SetIdempotencyKey(x.idempotencyKey(), x.affected)
 		if err := t.Commit(ctx); err != nil {
 			err = x.concealValues(err)
 			x.view.finalizeSettings(b, false)
@@ -211,6 +212,17 @@ func (x *execution) commitBlock(ctx context.Context, b *block) (err error) {
 	x.publishCounters(ctx, counters)
 	x.reportBlockRows(b)
 	return nil
+}
+
+// finishDeferredWork fires the deferred triggers of a block that is about to commit, and adds the
+// notifications of routines to it.
+func (x *execution) finishDeferredWork(ctx context.Context, b *block) error {
+	defer func(outer *block) { x.block = outer }(x.block)
+	x.block = b
+	if err := x.fireDeferredTriggers(ctx, b, true); err != nil {
+		return err
+	}
+	return x.moveNotificationsToBlock()
 }
 
 // rollbackBlock ends the block and undoes its writes, settings and locks.
@@ -233,12 +245,28 @@ func (x *execution) createSavepoint(b *block, name string) error {
 	if err := needBlock(b, "SAVEPOINT"); err != nil {
 		return err
 	}
+	x.pushSavepoint(b, name)
+	return x.setTag("SAVEPOINT")
+}
+
+// pushSavepoint sets a savepoint and returns its index. That of an EXCEPTION block has no name.
+func (x *execution) pushSavepoint(b *block, name string) int {
 	mark := b.transaction(x.g.deps.Coordinator).Savepoint()
 	b.mu.Lock()
 	defer b.mu.Unlock()
-	b.saved = append(b.saved, savepoint{name, mark, b.wrote, len(b.changes), len(b.counters), len(b.raised.All()), x.g.deps.Locks.Savepoint(&b.locks), b.trail.currentStep(), b.options.readOnly})
-	x.res.Tag = "SAVEPOINT"
-	return nil
+	b.saved = append(b.saved, savepoint{
+		name: name, mark: mark, wrote: b.wrote, changes: len(b.changes), counters: len(b.counters), raised: len(b.raised.All()),
+		locks: x.g.deps.Locks.Savepoint(&b.locks), audited: b.trail.currentStep(), cursors: b.cursors.Opened(), readOnly: b.options.readOnly,
+	})
+	return len(b.saved) - 1
+}
+
+// popSavepoints releases the savepoints from the given index on.
+func (b *block) popSavepoints(from int) {
+	b.mu.Lock()
+	defer b.mu.Unlock()
+	b.options.readOnly = b.saved[from].readOnly
+	b.dropSavepoints(from)
 }
 
 func (b *block) findSavepoint(name string) int {
@@ -272,7 +300,7 @@ func (x *execution) releaseSavepoint(b *block, name string) error {
 
 // dropSavepoints discards the savepoints from the given index on. The caller holds b.mu.
 func (b *block) dropSavepoints(from int) {
-	for range b.saved[from:] {
+	for i := from; i < len(b.saved) && b.txn != nil; i++ { // The session may have ended under a routine.
 		b.txn.ReleaseSavepoint()
 	}
 	b.saved = b.saved[:from]
@@ -299,7 +327,7 @@ func (b *block) rollBackToLastSavepoint(ctx context.Context) {
 	}
 	b.mu.Lock()
 	n := len(b.saved)
-	if n == 0 {
+	if n == 0 || b.txn == nil {
 		b.mu.Unlock()
 		return
 	}
@@ -316,13 +344,24 @@ func (x *execution) rollbackTo(ctx context.Context, b *block, name string) error
 	}
 	b.mu.Lock()
 	i := b.findSavepoint(name)
+	b.mu.Unlock()
 	if i < 0 {
-		b.mu.Unlock()
 		return noSavepoint(name)
 	}
+	x.res.Tag = "ROLLBACK"
+	return x.rollbackToSavepoint(ctx, b, i)
+}
+
+// rollbackToSavepoint undoes everything since the savepoint with index i, which remains.
+func (x *execution) rollbackToSavepoint(ctx context.Context, b *block, i int) error {
+	b.mu.Lock()
 	b.dropSavepoints(i + 1)
 	to, t, trail, audited := b.saved[i], b.txn, b.trail, b.trail.currentStep()
+	b.cursors.CloseSince(to.cursors)
 	b.mu.Unlock()
+	if t == nil {
+		return errClosed
+	}
 	if err := t.RollbackTo(ctx, to.mark); err != nil {
 		return err
 	}
@@ -341,6 +380,5 @@ func (x *execution) rollbackTo(ctx context.Context, b *block, name string) error
 	b.mu.Unlock()
 	x.view.undoSettings(b, to.changes)
 	x.g.deps.Locks.RollbackTo(&b.locks, to.locks)
-	x.res.Tag = "ROLLBACK"
 	return nil
 }

@@ -26,6 +26,8 @@ type sessionView struct {
 	// GatewayRequest.Own.
 	as  string
 	env *value.Env
+	// edits counts the changes of settings.
+	edits int
 	// rewrite is set when a column type change turns out to require copying the rows.
 	rewrite bool
 	// altered is set when the statement has changed the catalog within its block.
@@ -134,9 +136,12 @@ func (v *sessionView) Setting(name string) (string, bool) {
 
 // transactionOptions returns the modes of the open block, or the defaults if there is none.
 func (v *sessionView) transactionOptions() beginOptions {
-	v.x.s.mu.Lock()
-	b := v.x.s.block
-	v.x.s.mu.Unlock()
+	b := v.x.block
+	if b == nil {
+		v.x.s.mu.Lock()
+		b = v.x.s.block
+		v.x.s.mu.Unlock()
+	}
 	if b == nil {
 		return v.beginOptions()
 	}
@@ -201,7 +206,7 @@ func (v *sessionView) storeSetting(name string, val *string) {
 	} else {
 		v.current[name] = *val
 	}
-	v.path, v.env = nil, nil
+	v.path, v.env, v.edits = nil, nil, v.edits+1
 }
 
 // finalizeSettings finalizes the settings that changed in a block. A commit keeps the values of SET but not

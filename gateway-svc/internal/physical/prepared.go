@@ -60,6 +60,11 @@ type Prepared struct {
 	Once bool
 	// Call is set for CALL. Root then produces one row with the values of the input parameters.
 	Call *Call
+	// Variables says, for a statement of a routine, which variable each parameter stands for.
+	Variables []VariableRef
+	// Scalar is set for an expression of a routine that needs no query. It computes the plan's only
+	// value, with all of the routine's variables as its parameters.
+	Scalar expr.Func
 	// Root produces the rows. It is nil for a statement that only changes the catalog.
 	Root Node
 	// Changes lists the statement's changes to the catalog, in order. It is nil if there are none.
@@ -100,6 +105,20 @@ type Call struct {
 	// Outputs has, for each output parameter, the index of its argument in the statement, or -1 if the
 	// statement omits it.
 	Outputs []int
+}
+
+// VariableRef refers to a variable of a routine, or to one of its fields unless Field is -1.
+type VariableRef struct{ Slot, Field int }
+
+// VariableValues returns the parameters of the plan, given the variables of its routine.
+func (p *Prepared) VariableValues(variables []value.Value) []value.Value {
+	params := make([]value.Value, len(p.Variables))
+	for i, ref := range p.Variables {
+		if params[i] = variables[ref.Slot]; ref.Field >= 0 {
+			params[i] = value.RecordField(params[i], ref.Field)
+		}
+	}
+	return params
 }
 
 // SequenceChange is a change that ALTER TABLE makes to the sequence of an identity column.

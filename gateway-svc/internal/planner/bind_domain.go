@@ -187,6 +187,9 @@ func (b *binder) declaredOID(s *scope, x expr.Expr) uint32 {
 		}
 		return oid
 	}
+	if p, ok := x.(*expr.Param); ok && b.variableOf(p) != nil {
+		return b.variableOf(p).Domain
+	}
 	_, oid := expr.GuardOf(x)
 	for _, it := range s.items {
 		for _, c := range it.cols {

@@ -28,6 +28,9 @@ func (b *binder) bindExpr(s *scope, e ast.Expr) (expr.Expr, error) {
 	defer b.leaveNesting()
 	switch e := e.(type) {
 	case *ast.ColumnRef:
+		if x, err := b.bindVariable(s, e); x != nil || err != nil {
+			return x, err
+		}
 		x, err := b.columnRef(s, e)
 		if err == nil && b.defining != nil {
 			b.defineColumn(s, e, x)

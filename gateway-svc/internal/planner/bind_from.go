@@ -102,6 +102,9 @@ func (b *binder) bindTable(s *scope, t *ast.Table) (logical.Rel, *scopeItem, err
 		if c := s.ctes.find(t.Name.Name); c != nil {
 			return b.useCTE(s, c, t)
 		}
+		if table := b.findTransitionTable(&t.Name); table != nil {
+			return b.bindTransitionTable(table, t)
+		}
 	}
 	c, v, schema, err := b.lookupRelation(&t.Name)
 	if err != nil {

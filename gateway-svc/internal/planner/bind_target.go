@@ -30,6 +30,8 @@ func (b *binder) rowOf(x expr.Expr) *expr.RowCtor {
 	switch x := x.(type) {
 	case *expr.RowCtor:
 		return x
+	case *expr.Param:
+		return b.variableRow(x)
 	case *expr.Call:
 		return outputRow(x)
 	case *expr.Case:
@@ -116,7 +118,10 @@ func (b *binder) fieldStar(s *scope, f *ast.FieldStar) ([]target, error) {
 
 // expandStar expands * and name.*.
 func (b *binder) expandStar(s *scope, c *ast.ColumnRef) ([]target, error) {
-	var out []target
+	out, err := b.expandVariable(s, c)
+	if out != nil || err != nil {
+		return out, err
+	}
 	add := func(it *scopeItem) {
 		for i := range it.cols {
 			if !it.cols[i].hidden {

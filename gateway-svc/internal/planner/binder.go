@@ -23,7 +23,8 @@ type binder struct {
 	text   string
 	params []value.Type // kind Null means not determined yet; never kind Unknown
 	// noParams is the error to report for the first parameter if no values are supplied.
-	noParams *dberr.Error
+	noParams  *dberr.Error
+	variables variableUse
 	// opt numbers the columns and subqueries of the statement, and optimizes what was bound.
 	opt  optimize.Optimizer
 	refs []colRef
@@ -91,7 +92,7 @@ type binder struct {
 
 // newBinder returns a binder for one statement, whose SQL is text.
 func newBinder(c *Context, text string) *binder {
-	b := &binder{Context: c, text: text, routines: routineCalls{session: c}}
+	b := &binder{Context: c, text: text, routines: routineCalls{session: c}, variables: variableUse{context: c, text: text}}
 	b.opt.Inputs = optimize.Inputs{
 		Snapshot: c.Snapshot, ReadAt: c.ReadAt, Stats: c.Stats, Params: c.Params,
 		WrittenOrder: c.WrittenOrder, LookupKeys: c.LookupKeys, Text: b, Security: &b.security, Meter: c.Meter,
@@ -207,6 +208,9 @@ func (b *binder) refOffset(c *expr.Column) int {
 
 // bindParam returns an expression for the parameter $n.
 func (b *binder) bindParam(n, offset int) (expr.Expr, error) {
+	if b.seesVariables() {
+		return b.bindVariableNumber(n, offset)
+	}
 	if n < 1 || n > 65535 {
 		return nil, b.errorf(offset, dberr.UndefinedParameter, "there is no parameter $%d", n)
 	}

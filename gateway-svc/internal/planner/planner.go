@@ -70,6 +70,8 @@ type Context struct {
 	NoRowSecurity bool
 	// Replica is set if session_replication_role is replica, which selects other triggers.
 	Replica bool
+	// Variables is nil unless a routine runs the statement.
+	Variables *Variables
 	// Estimates makes the planner fill in Prepared.Estimates, which it always does for EXPLAIN.
 	Estimates bool
 	// Meter accounts for the memory that planning uses, and stops planning when the statement is
@@ -114,7 +116,7 @@ func (b *binder) finishPlan(p *physical.Prepared) (*physical.Prepared, error) {
 		}
 	}
 	p.Params, p.Tables, p.Names, p.NoParams, p.ReadAt = b.params, b.tables, b.names, b.noParams, b.ReadAt
-	p.ReadsSessionObjects, p.Modes = b.showsKept, b.modes
+	p.ReadsSessionObjects, p.Modes, p.Variables = b.showsKept, b.modes, b.variables.refs
 	p.Once, p.Security = b.callsOnce, b.security
 	p.Shape.Nests, p.Cascades = p.Shape.Nests || b.firesTriggers, b.cascades
 	if p.Root != nil {

@@ -97,7 +97,7 @@ func (s *constraintWork) withRows(ctx context.Context, parts []router.Part, src 
 	}
 	now, found := s.x.withOwnWrites(), make([]bool, len(looks))
 	err = cmp.Or(runConcurrently(len(looks), func(i int) error {
-		return now.readPart(ctx, &looks[i], s.ts, nil, func(b *value.Batch) error {
+		return now.readPart(ctx, &looks[i], s.ts, nil, false, func(b *value.Batch) error {
 			found[i] = found[i] || b.N > 0
 			return nil
 		})

@@ -174,7 +174,7 @@ func (x *Stmt) lockOwners(ctx context.Context, l link, wanted plan.Keys) (plan.K
 		var rows plan.Keys
 		now := x.withOwnWrites()
 		for i := range parts {
-			err := now.readPart(ctx, &parts[i], 0, nil, func(b *value.Batch) error {
+			err := now.readPart(ctx, &parts[i], 0, nil, false, func(b *value.Batch) error {
 				for r := range b.N {
 					key, owner := strings.Clone(b.Cols[0].At(r).Str()), strings.Clone(b.Cols[1].At(r).Str())
 					if asked[key] != owner {

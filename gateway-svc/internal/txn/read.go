@@ -44,7 +44,7 @@ func (x *Stmt) Read(ctx context.Context, r *physical.Request) (exec.Operator, er
 	}
 	s := x.openStream(len(parts))
 	x.startReads(ctx, parts, ts, r, func(int) *stream { return s }, true)
-	return s, nil
+	return x.finishLocking(ctx, r, s)
 }
 
 func (x *Stmt) openStream(producers int) *stream {
@@ -83,7 +83,27 @@ func (x *Stmt) ReadEach(ctx context.Context, r *physical.Request) ([]exec.Operat
 		ops[i] = streams[i]
 	}
 	x.startReads(ctx, parts, ts, r, func(i int) *stream { return streams[i] }, false)
+	for i := range ops {
+		if ops[i], err = x.finishLocking(ctx, r, ops[i]); err != nil {
+			return nil, err
+		}
+	}
 	return ops, nil
+}
+
+// finishLocking reads the stream of a locking read to its end if other statements can run inside this
+// one, because a shard runs only one write or locking read of a transaction at a time.
+func (x *Stmt) finishLocking(ctx context.Context, r *physical.Request, rows exec.Operator) (exec.Operator, error) {
+	if !x.s.Shape.Nests || !isLockingRead(r.Op) {
+		return rows, nil
+	}
+	all := &exec.Batches{}
+	return all, exec.Drain(ctx, rows, func(b *value.Batch) error {
+		all.List = append(all.List, new(*b))
+		bytes := b.Bytes()
+		*b = value.Batch{}
+		return x.s.Memory.Use(bytes, "locked rows")
+	})
 }
 
 // startReads runs the parts of a read in the background. If mixed is set, the order of rows does not
@@ -113,7 +133,7 @@ func (x *Stmt) startReads(ctx context.Context, parts []router.Part, ts uint64, r
 				s := to(first + i)
 				sink := func(b *value.Batch) error { return s.put(ctx, b) }
 				if err == nil {
-					err = x.readPart(ctx, &parts[i], ts, r.Params, sink)
+					err = x.readPart(ctx, &parts[i], ts, r.Params, true, sink)
 					if mixed && ts != 0 && !isLockingRead(parts[i].Op) && errors.Is(err, dberr.ShardMoved) {
 						err = x.readAnew(ctx, &parts[i], ts, r.Params, sink)
 					}
@@ -145,8 +165,8 @@ func (x *Stmt) cancelReads() {
 }
 
 // readPart runs one part of a read. A read that locks rows counts as a write statement of the
-// transaction.
-func (x *Stmt) readPart(ctx context.Context, p *router.Part, ts uint64, params []value.Value, sink func(*value.Batch) error) (err error) {
+// transaction. streamed is set if the statement goes on while the rows arrive.
+func (x *Stmt) readPart(ctx context.Context, p *router.Part, ts uint64, params []value.Value, streamed bool, sink func(*value.Batch) error) (err error) {
 	defer panics.Recover(&err) // Reads run in goroutines of their own.
 	req := x.newRequest(params)
 	req.ReadTS = ts
@@ -160,6 +180,7 @@ func (x *Stmt) readPart(ctx context.Context, p *router.Part, ts uint64, params [
 	}
 	req.Txn = x.readDescriptor(p.Shard.ID)
 	if req.Txn.ID != (plan.TxnID{}) {
+		req.Txn.Frozen = streamed && x.s.Encloses
 		_, err := x.t.c.router.Try(ctx, &p.Shard, withOp(req, p.Op), sink)
 		if err != nil && router.IsRetryable(err) {
 			return asSerializationFailure(err)
@@ -177,7 +198,7 @@ func (x *Stmt) readDescriptor(shard uint32) wire.Txn {
 		return wire.Txn{Snapshot: x.t.snapshot}
 	}
 	t := x.t.readDescriptor(shard)
-	if x.s.Shape.Parts {
+	if x.s.Shape.Parts || x.s.Shape.Calls || x.s.Encloses || x.s.Within != nil {
 		t.Statement = n
 	}
 	return t
@@ -187,7 +208,7 @@ func (x *Stmt) readDescriptor(shard uint32) wire.Txn {
 func (x *Stmt) readAnew(ctx context.Context, p *router.Part, ts uint64, params []value.Value, sink func(*value.Batch) error) (err error) {
 	defer panics.Recover(&err)
 	for _, p := range router.PartsAfterSplit(x.t.c.catalog.Current(), p) {
-		if err := x.readPart(ctx, &p, ts, params, sink); err != nil {
+		if err := x.readPart(ctx, &p, ts, params, true, sink); err != nil {
 			return err
 		}
 	}
@@ -206,7 +227,7 @@ type fetched struct {
 // Next returns the next batch of the result.
 func (f *fetched) Next(ctx context.Context, b *value.Batch) error {
 	for ; len(f.parts) > 0; f.parts = f.parts[1:] {
-		err := f.x.readPart(ctx, &f.parts[0], f.ts, f.params, func(in *value.Batch) error {
+		err := f.x.readPart(ctx, &f.parts[0], f.ts, f.params, false, func(in *value.Batch) error {
 			f.batches = append(f.batches, *in)
 			*in = value.Batch{}
 			return nil

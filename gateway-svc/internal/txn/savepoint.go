@@ -97,10 +97,10 @@ func (t *Txn) RollbackTo(ctx context.Context, m *Savepoint) error {
 	return nil
 }
 
-// leavesTxnIntact reports whether the rest of the transaction can continue after a statement failed with
+// LeavesIntact reports whether the rest of the transaction can continue after a statement failed with
 // err. It cannot after an error that calls for a retry of the transaction, or after a deadlock,
 // whose victim must release its locks.
-func leavesTxnIntact(err error) bool {
+func LeavesIntact(err error) bool {
 	switch c := dberr.CodeOf(err); c {
 	case dberr.LockNotAvailable, dberr.QueryCanceled, dberr.StatementTimeout:
 		return true

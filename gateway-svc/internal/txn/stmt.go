@@ -42,6 +42,14 @@ type Statement struct {
 	// ReadAhead is set if the statement reads before its client asks for the rows, and neither writes
 	// nor locks. Its errors do not fail the transaction.
 	ReadAhead bool
+	// Encloses is set if other statements of the transaction may write while this one's rows are
+	// being read.
+	Encloses bool
+	// Passive is set for a statement of a STABLE function, which only reads. Finish leaves the
+	// transaction alone, because that is the task of the calling statement. Within is that statement,
+	// whose timestamp and view of the transaction's writes this one shares. It may be nil.
+	Passive bool
+	Within  *Stmt
 	// C and Memory are the statement's evaluation context and memory budget. Referential actions use
 	// them.
 	C      *expr.Ctx
@@ -86,7 +94,7 @@ var _ physical.Remote = (*Stmt)(nil)
 // SeesLatestCommits reports whether the statement sees what a new statement of another session would
 // see: no uncommitted writes, and no older snapshot.
 func (x *Stmt) SeesLatestCommits() bool {
-	return len(x.t.statementCounts()) == 0 && x.s.AsOf == 0 && (x.t.auto || x.t.Snapshot() == 0)
+	return len(x.t.statementCounts()) == 0 && x.s.AsOf == 0 && x.s.Within == nil && (x.t.auto || x.t.Snapshot() == 0)
 }
 
 // Statement begins a statement. The caller must call Finish, which also ends its streams.
@@ -109,7 +117,33 @@ func (t *Txn) Statement(ctx context.Context, s Statement) (*Stmt, error) {
 	if s.AsOf != 0 {
 		x.setReadTimestamp(s.AsOf)
 	}
+	if outer := s.Within; outer != nil {
+		if err := outer.fixTimestamp(ctx); err != nil {
+			return nil, err
+		}
+		if x.before = outer.before; s.AsOf == 0 { // The outer statement keeps the timestamp pinned.
+			x.readTS, x.chosen, x.s.AsOf = outer.readTS, outer.chosen, outer.s.AsOf
+		}
+	}
 	return x, nil
+}
+
+// Txn returns the statement's transaction.
+func (x *Stmt) Txn() *Txn { return x.t }
+
+// FixTimestamp must be called before another statement runs inside this one. It chooses the timestamp
+// of the reads that may follow, so that they see nothing that the inner statement has waited for.
+func (x *Stmt) FixTimestamp(ctx context.Context) error {
+	if x.s.Shape.Reads != physical.Many {
+		return nil
+	}
+	return x.fixTimestamp(ctx)
+}
+
+func (x *Stmt) fixTimestamp(ctx context.Context) error {
+	const manyParts = 2
+	_, err := x.readTimestamp(ctx, manyParts)
+	return err
 }
 
 // takeSnapshot fetches the snapshot of a REPEATABLE READ transaction.
@@ -328,7 +362,9 @@ func (x *Stmt) writePart(ctx context.Context, p *router.Part, ts uint64, params 
 // report.
 func (x *Stmt) Finish(ctx context.Context, affected int64, err error) error {
 	x.cancelReads()
-	x.t.c.unpinTimestamp(x)
+	if x.t.c.unpinTimestamp(x); x.s.Passive {
+		return err
+	}
 	if err == nil {
 		err = x.EnforceKeys(ctx)
 	}
@@ -339,12 +375,12 @@ func (x *Stmt) Finish(ctx context.Context, affected int64, err error) error {
 		x.t.SetIdempotencyKey(x.s.Key, affected)
 		return x.t.Commit(ctx)
 	}
-	if err == nil || x.s.ReadAhead && leavesTxnIntact(err) {
+	if err == nil || x.s.ReadAhead && LeavesIntact(err) {
 		return err
 	}
 	x.t.mu.Lock()
 	x.t.failed = true
-	keep := x.t.savepoints > 0 && leavesTxnIntact(err)
+	keep := x.t.savepoints > 0 && LeavesIntact(err)
 	x.t.mu.Unlock()
 	if keep {
 		return err

@@ -31,6 +31,13 @@ type Error struct {
 	Position int
 	// Context describes what was being done, such as the line of COPY data being read.
 	Context string
+	// Query is the text of a statement that a routine ran, if the error has a position in it.
+	Query         string
+	QueryPosition int
+	// Traced is set once the error has left a statement of a routine. Its Context then lists all calls
+	// in progress, and its Detail shows only what that statement's role may see. It is not sent to
+	// another process.
+	Traced bool
 	// These fields name the affected schema objects, for constraint and type errors.
 	Schema, Table, Column, Type, Constraint string
 	// Row holds the row that Detail shows, as alternating column names and values. It is not sent to

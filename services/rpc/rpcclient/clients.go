@@ -168,6 +168,8 @@ func (g gatewayClient) Execute(ctx context.Context, req *GatewayRequest, sink Si
 			return sink.Batch(p.Batch)
 		case wire.PartCopyOut:
 			return sink.CopyOut(p.Copy.Columns, p.Copy.Binary)
+		case wire.PartNotices:
+			return passNotices(sink, p.Notices)
 		default:
 			return sink.CopyOutData(p.Data)
 		}

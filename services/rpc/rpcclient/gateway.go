@@ -86,6 +86,21 @@ type Reader interface {
 	Reads()
 }
 
+// NoticeSink is a Sink that receives notices while the statement runs. Any other Sink gets them with
+// the Result. Notices may be called from another goroutine, but never together with another method.
+type NoticeSink interface {
+	Sink
+	Notices([]Notice) error
+}
+
+// passNotices passes notices to a sink, or drops them if it takes none.
+func passNotices(sink Sink, notices []Notice) error {
+	if s, ok := sink.(NoticeSink); ok {
+		return s.Notices(notices)
+	}
+	return nil
+}
+
 // The messages of Gateway are defined in package wire.
 type (
 	SessionID         = wire.SessionID

@@ -437,3 +437,9 @@ func (n *trackingSink) CopyOut(columns int, binary bool) error {
 	n.a.begun = true
 	return n.Sink.CopyOut(columns, binary)
 }
+
+// Notices marks the attempt as begun and forwards the call.
+func (n *trackingSink) Notices(notices []Notice) error {
+	n.a.begun = true
+	return passNotices(n.Sink, notices)
+}

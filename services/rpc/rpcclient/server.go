@@ -309,6 +309,21 @@ func (s partSink) CopyOutData(p []byte) error {
 	return s.sendPart(&wire.Part{Kind: wire.PartCopyOutData, Data: p})
 }
 
+func (s partSink) Notices(notices []Notice) error {
+	s.tail.holds = false // The client is to see them now.
+	for len(notices) > 0 {
+		n := 0
+		for bytes := 0; n < len(notices) && bytes < partBytes; n++ {
+			bytes += notices[n].Size()
+		}
+		if err := s.sendPart(&wire.Part{Kind: wire.PartNotices, Notices: notices[:n]}); err != nil {
+			return err
+		}
+		notices = notices[n:]
+	}
+	return nil
+}
+
 func (s partSink) sendPart(p *wire.Part) error {
 	b := p.Append(nil)
 	if err := wire.CheckSize(b, wire.MaxPart); err != nil {

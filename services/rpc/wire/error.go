@@ -14,22 +14,24 @@ const (
 )
 
 type errorForm struct {
-	Signal     uint8
-	Code       string // the code's name; see dberr.Parse
-	SQLState   string
-	Message    string
-	Detail     string
-	Hint       string
-	Position   int64
-	Schema     string
-	Table      string
-	Column     string
-	Type       string
-	Constraint string
-	Leader     string
-	LeaderTerm uint64
-	Context    string
-	Row        []byte
+	Signal        uint8
+	Code          string // the code's name; see dberr.Parse
+	SQLState      string
+	Message       string
+	Detail        string
+	Hint          string
+	Position      int64
+	Schema        string
+	Table         string
+	Column        string
+	Type          string
+	Constraint    string
+	Leader        string
+	LeaderTerm    uint64
+	Context       string
+	Row           []byte
+	Query         string
+	QueryPosition int64
 }
 
 // AppendError appends the encoding of an error. It does not encode the errors that wrap e or that e
@@ -37,10 +39,10 @@ type errorForm struct {
 // code.
 func AppendError(dst []byte, e *dberr.Error, s Signal) []byte {
 	return marshal(dst, &errorForm{
-		Signal: uint8(s), Code: e.Code.String(), SQLState: e.Code.SQLState(),
+		Signal: uint8(s), Code: e.Code.String(), SQLState: e.ReportedState(),
 		Message: e.Message, Detail: e.Detail, Hint: e.Hint, Position: int64(e.Position),
 		Schema: e.Schema, Table: e.Table, Column: e.Column, Type: e.Type, Constraint: e.Constraint,
-		Leader: e.Leader, LeaderTerm: e.LeaderTerm, Context: e.Context, Row: packStrings(e.Row),
+		Leader: e.Leader, LeaderTerm: e.LeaderTerm, Context: e.Context, Row: packStrings(e.Row), Query: e.Query, QueryPosition: int64(e.QueryPosition),
 	})
 }
 
@@ -50,16 +52,20 @@ func DecodeError(b []byte) (*dberr.Error, Signal, error) {
 	if err := unmarshal(b, &w); err != nil {
 		return nil, NoSignal, err
 	}
-	if w.Position < 0 || w.Position > 1<<31-1 {
+	if w.Position < 0 || w.Position > 1<<31-1 || w.QueryPosition < 0 || w.QueryPosition > 1<<31-1 {
 		return nil, NoSignal, malformedError("position %d", w.Position)
 	}
 	row, err := unpackStrings(w.Row)
 	if err != nil {
 		return nil, NoSignal, err
 	}
-	return &dberr.Error{
+	e := &dberr.Error{
 		Code: dberr.Parse(w.Code), Message: w.Message, Detail: w.Detail, Hint: w.Hint, Position: int(w.Position),
 		Schema: w.Schema, Table: w.Table, Column: w.Column, Type: w.Type, Constraint: w.Constraint,
-		Leader: w.Leader, LeaderTerm: w.LeaderTerm, Context: w.Context, Row: row,
-	}, Signal(w.Signal), nil
+		Leader: w.Leader, LeaderTerm: w.LeaderTerm, Context: w.Context, Row: row, Query: w.Query, QueryPosition: int(w.QueryPosition),
+	}
+	if e.Code == dberr.RaiseException && len(w.SQLState) == 5 {
+		e.State = w.SQLState
+	}
+	return e, Signal(w.Signal), nil
 }

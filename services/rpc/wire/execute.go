@@ -77,6 +77,9 @@ type Txn struct {
 	Snapshot uint64
 	// StartTime orders transactions by age. The youngest transaction in a deadlock is aborted.
 	StartTime int64
+	// Frozen is set for a read that must not see the writes that the transaction makes while its rows
+	// are being streamed.
+	Frozen bool
 }
 
 // ExecuteReply is the final response to an execution. The rows are streamed before it.

@@ -4,6 +4,7 @@ import (
 	"encoding/binary"
 	"math"
 
+	"nodedb.internal/services/schema/catalog"
 	"nodedb.internal/services/schema/plan"
 )
 
@@ -39,6 +40,8 @@ type executeRequestForm struct {
 	Job                bool
 	Login              string
 	TemporaryRole      bool
+	Definer            uint32
+	Frozen             bool
 }
 
 // Append appends the request's encoding.
@@ -52,7 +55,7 @@ func (r *ExecuteRequest) Append(dst []byte) []byte {
 		Request: r.Request, Trace: packID(r.Trace), LockTimeoutMS: r.LockTimeoutMS,
 		Together: packList(r.Together, appendReadPart), Waiter: r.Session, Unchanged: r.Unchanged,
 		User: r.By.User, RequiredPrivileges: packList(r.By.RequiredPrivileges, appendNeed), Catalog: r.By.Catalog, Draft: packID(r.By.Draft), Enforcement: r.By.Enforcement, Job: r.By.Job,
-		Login: r.By.Login, TemporaryRole: r.By.TemporaryRole,
+		Login: r.By.Login, TemporaryRole: r.By.TemporaryRole, Definer: uint32(r.By.Definer), Frozen: r.Txn.Frozen,
 	}
 	if r.Prepare != nil {
 		f.Prepare = AppendOp(nil, r.Prepare)
@@ -71,14 +74,14 @@ func DecodeExecuteRequest(b []byte) (*ExecuteRequest, error) {
 	keepFirstError(&f, op, err)
 	r := &ExecuteRequest{
 		Shard: w.Shard, Epoch: w.Epoch, Op: op, Params: f.unpackValues(w.Params), TimeZone: w.TimeZone, Now: w.Now,
-		Txn:    Txn{ID: f.unpackID(w.Txn), Primary: w.Primary, Statement: w.Statement, Snapshot: w.Snapshot, StartTime: w.StartTime},
+		Txn:    Txn{ID: f.unpackID(w.Txn), Primary: w.Primary, Statement: w.Statement, Snapshot: w.Snapshot, StartTime: w.StartTime, Frozen: w.Frozen},
 		ReadTS: w.ReadTS, TimeoutMS: w.TimeoutMS,
 		Idempotency: Idempotency{Session: f.unpackID(w.Session), Sequence: w.Sequence},
 		Request:     w.Request, Trace: f.unpackID(w.Trace), LockTimeoutMS: w.LockTimeoutMS,
 		Together: f.readParts(w.Together), Session: w.Waiter, Unchanged: w.Unchanged,
 		By: Principal{
 			User: w.User, RequiredPrivileges: f.needList(w.RequiredPrivileges), Login: w.Login, TemporaryRole: w.TemporaryRole,
-			Catalog: w.Catalog, Draft: f.unpackID(w.Draft), Enforcement: w.Enforcement, Job: w.Job,
+			Catalog: w.Catalog, Draft: f.unpackID(w.Draft), Enforcement: w.Enforcement, Job: w.Job, Definer: catalog.ID(w.Definer),
 		},
 	}
 	if len(w.Prepare) > 0 {

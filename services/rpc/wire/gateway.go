@@ -247,7 +247,7 @@ type CopyDataRequest struct {
 	Fail    string
 }
 
-// Notice is a message that accompanies a result, with severity NOTICE, WARNING or INFO.
+// Notice is a message that accompanies a result, with a severity such as NOTICE or WARNING.
 type Notice struct {
 	Severity string
 	SQLState string
@@ -255,6 +255,12 @@ type Notice struct {
 	Detail   string
 	Hint     string
 	Position int
+	Context  string // the routines that were running
+}
+
+// Size returns the approximate size of the notice in bytes.
+func (n *Notice) Size() int {
+	return 128 + len(n.Message) + len(n.Detail) + len(n.Hint) + len(n.Context)
 }
 
 // SessionAction is a change to the session state that the frontend stores.

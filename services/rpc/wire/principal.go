@@ -18,6 +18,8 @@ type Principal struct {
 	// TemporaryRole says that the gateway granted it that role for this statement.
 	Login         string
 	TemporaryRole bool
+	// Definer is the SECURITY DEFINER routine through which the session acts as User, or 0.
+	Definer catalog.ID
 	// Catalog is the catalog version against which the gateway checked the privileges, including the
 	// uncommitted DDL in Draft.
 	Catalog uint64

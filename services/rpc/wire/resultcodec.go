@@ -82,7 +82,7 @@ type resultForm struct {
 func (r *Result) Append(dst []byte, encodeErr func([]byte, error) []byte) []byte {
 	f := resultForm{
 		Tag: r.Tag, Empty: r.Empty, TxnStatus: uint8(r.TxnStatus), ImplicitOpen: r.ImplicitOpen,
-		Notices:  packList(r.Notices, func(dst []byte, n Notice) []byte { return appendBytes(dst, appendNotice(nil, &n)) }),
+		Notices:  packNotices(r.Notices),
 		Settings: packSettings(r.Settings), Unset: packStrings(r.Unset), Changes: packChanges(r.Changes),
 		Statements: packList(r.Statements, func(dst []byte, s StatementSpan) []byte {
 			return binary.AppendUvarint(binary.AppendUvarint(dst, uint64(s.Start)), uint64(s.End))
@@ -138,11 +138,16 @@ type noticeForm struct {
 	Detail   string
 	Hint     string
 	Position int64
+	Context  string
+}
+
+func packNotices(all []Notice) []byte {
+	return packList(all, func(dst []byte, n Notice) []byte { return appendBytes(dst, appendNotice(nil, &n)) })
 }
 
 func appendNotice(dst []byte, n *Notice) []byte {
 	return marshal(dst, &noticeForm{
-		Severity: n.Severity, SQLState: n.SQLState, Message: n.Message, Detail: n.Detail, Hint: n.Hint, Position: int64(n.Position),
+		Severity: n.Severity, SQLState: n.SQLState, Message: n.Message, Detail: n.Detail, Hint: n.Hint, Position: int64(n.Position), Context: n.Context,
 	})
 }
 
@@ -150,7 +155,7 @@ func decodeNotice(b []byte) (Notice, error) {
 	var w noticeForm
 	err := unmarshal(b, &w)
 	return Notice{
-		Severity: w.Severity, SQLState: w.SQLState, Message: w.Message, Detail: w.Detail, Hint: w.Hint, Position: int(w.Position),
+		Severity: w.Severity, SQLState: w.SQLState, Message: w.Message, Detail: w.Detail, Hint: w.Hint, Position: int(w.Position), Context: w.Context,
 	}, err
 }
 
@@ -211,6 +216,7 @@ const (
 	PartBatch       PartKind = 2
 	PartCopyOut     PartKind = 3
 	PartCopyOutData PartKind = 4
+	PartNotices     PartKind = 5
 )
 
 // Part is one part of a streamed result. It corresponds to one call of the sink.
@@ -220,6 +226,7 @@ type Part struct {
 	Batch   *value.Batch
 	Copy    CopyIn
 	Data    []byte
+	Notices []Notice
 }
 
 // Append appends the part's encoding: its kind, and what belongs to it. Parts carry
@@ -233,6 +240,8 @@ func (p *Part) Append(dst []byte) []byte {
 		return value.AppendBatch(dst, p.Batch)
 	case PartCopyOut:
 		return appendBool(binary.AppendUvarint(dst, uint64(p.Copy.Columns)), p.Copy.Binary)
+	case PartNotices:
+		return append(dst, packNotices(p.Notices)...)
 	default:
 		return append(dst, p.Data...)
 	}
@@ -260,6 +269,10 @@ func DecodePart(b []byte) (*Part, error) {
 	case PartCopyOutData:
 		p.Data = r.Rest()
 		return p, nil
+	case PartNotices:
+		var err error
+		p.Notices, err = unpackForms(r.Rest(), decodeNotice)
+		return p, err
 	}
 	return nil, malformedError("part of unknown kind %d", p.Kind)
 }

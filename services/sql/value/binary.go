@@ -51,7 +51,7 @@ func AppendBinary(dst []byte, v Value) ([]byte, error) {
 		return appendInetBinary(dst, v.s), nil
 	case Void:
 		return dst, nil
-	case Text, Varchar, Bpchar, Bytea, Interval, UUID, JSON, Name, Unknown, CString, Bit, Varbit:
+	case Text, Varchar, Bpchar, Bytea, Interval, UUID, JSON, Name, Unknown, CString, Bit, Varbit, Refcursor:
 		return append(dst, v.s...), nil
 	}
 	return dst, dberr.New(dberr.UndefinedFunction, "no binary output function available for type %s", FormatType(v.Type()))
@@ -131,7 +131,7 @@ func (r *binaryReader) readValue(t Type, depth int) (Value, error) {
 		return r.readNumeric()
 	case UUID:
 		v.s = string(r.Take(16))
-	case Text, Varchar, Bpchar, Unknown, CString, Name:
+	case Text, Varchar, Bpchar, Unknown, CString, Name, Refcursor:
 		v.s = string(r.Take(r.Len()))
 		if t.Kind == Name {
 			v.s = TruncateName(v.s)

@@ -176,3 +176,23 @@ func RecordFieldName(v Value, i int) string {
 	}
 	return "f" + strconv.Itoa(i+1)
 }
+
+// UnpackRecord returns the fields of a record and their values. NULL has no fields.
+func UnpackRecord(v Value) (fields []Field, values []Value) {
+	r := readRecord(v)
+	fields, values = make([]Field, 0, r.n), make([]Value, 0, r.n)
+	for r.next() {
+		if !r.named {
+			r.name = "f" + strconv.Itoa(r.i)
+		}
+		fields, values = append(fields, Field{Name: r.name, Type: r.typ}), append(values, r.val)
+	}
+	return fields, values
+}
+
+// RecordValues stores the values of a record's fields in dst, as far as both reach.
+func RecordValues(v Value, dst []Value) {
+	for r := readRecord(v); r.i < len(dst) && r.next(); {
+		dst[r.i-1] = r.val
+	}
+}

@@ -27,7 +27,7 @@ func Parse(t Type, s string, env *Env) (Value, error) {
 		return parseFloat(t.Kind, s)
 	case Numeric:
 		return ParseNumeric(s)
-	case Text, Varchar, Bpchar, Unknown, CString:
+	case Text, Varchar, Bpchar, Unknown, CString, Refcursor:
 		return Value{kind: t.Kind, s: s}, CheckText(s)
 	case Name:
 		return Value{kind: Name, s: TruncateName(s)}, CheckText(s)

@@ -92,6 +92,11 @@ func (g Guarded) authorize(all *catalog.Snapshot, by *wire.Principal, a *plan.Ab
 			return dberr.New(dberr.InsufficientPrivilege, "permission denied: the session may no longer use role \"%s\"", by.User)
 		}
 	}
+	if by.Definer != 0 {
+		if r := snap.Routine(by.Definer); r == nil || !r.SecurityDefiner || r.Owner != by.User {
+			return dberr.New(dberr.SchemaChanged, "could not serialize access: a SECURITY DEFINER routine was altered or dropped")
+		}
+	}
 	if err := rights.DeniedUser(login); err != nil && !by.Enforcement {
 		return err
 	}

@@ -116,7 +116,7 @@ func (rd *reads) ownWrites(req *wire.ExecuteRequest) (o own, err error) {
 		return o, errTxnLost()
 	}
 	tx.renewed, o.rests = now(), s.proposer.whenApplied(tx.dep)
-	if req.Txn.Statement < tx.Statements {
+	if req.Txn.Statement < tx.Statements || req.Txn.Frozen {
 		o.layers = append(o.layers, tx.bufferAt(req.Txn.Statement))
 		if n := len(tx.sealed); n > 0 { // The values that these portions replaced are only in the area.
 			o.rests = s.proposer.whenApplied(max(tx.dep, tx.sealed[n-1].entry))

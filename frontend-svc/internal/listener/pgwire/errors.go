@@ -24,11 +24,15 @@ func (w *writer) sendError(severity string, err error) {
 	w.writeField('S', severity)
 	w.writeField('V', severity)
 	w.writeField('C', e.SQLState)
-	w.writeField('M', e.Message)
+	w.writeMessage(e.Message)
 	w.writeField('D', e.Detail)
 	w.writeField('H', e.Hint)
 	if e.Position > 0 {
 		w.writeField('P', strconv.Itoa(e.Position))
+	}
+	if e.QueryPosition > 0 {
+		w.writeField('p', strconv.Itoa(e.QueryPosition))
+		w.writeField('q', e.Query)
 	}
 	w.writeField('W', e.Context)
 	w.writeField('s', e.Schema)
@@ -53,12 +57,13 @@ func (w *writer) sendNotice(n *rpcclient.Notice) {
 	w.writeField('S', n.Severity)
 	w.writeField('V', n.Severity)
 	w.writeField('C', code)
-	w.writeField('M', n.Message)
+	w.writeMessage(n.Message)
 	w.writeField('D', n.Detail)
 	w.writeField('H', n.Hint)
 	if n.Position > 0 {
 		w.writeField('P', strconv.Itoa(n.Position))
 	}
+	w.writeField('W', n.Context)
 	w.buf = append(w.buf, 0)
 	w.end(at)
 }
@@ -71,4 +76,11 @@ func (w *writer) writeField(typ byte, s string) {
 	}
 	w.buf = append(w.buf, typ)
 	w.writeCString(strings.ToValidUTF8(strings.ReplaceAll(s, "\x00", "\ufffd"), "\ufffd"))
+}
+
+// writeMessage appends the message field, which clients expect even if RAISE has left it empty.
+func (w *writer) writeMessage(s string) {
+	if w.writeField('M', s); s == "" {
+		w.buf = append(w.buf, 'M', 0)
+	}
 }

@@ -131,6 +131,9 @@ func (o *output) Notice(n *rpcclient.Notice) error {
 	return nil
 }
 
+// Flush sends the buffered messages, so that the client receives notices while a statement runs.
+func (o *output) Flush() error { return o.c.w.flush() }
+
 // Complete sends CommandComplete, after CopyDone if the statement was a COPY TO STDOUT.
 func (o *output) Complete(tag string) error {
 	if o.copying {

@@ -99,7 +99,7 @@ func ParseSQL(body string, sig Signature) (*Function, error) {
 			p.i++
 		}
 		q := p.newFragment(Statement, body[s.Start:s.End], p.toks[first:p.i])
-		p.f.Body.Body = append(p.f.Body.Body, &Step{At: At{Line: i + 1}, Query: q, Last: i == len(all)-1})
+		p.f.Body.Body = append(p.f.Body.Body, &Step{At: At{Line: i + 1}, Query: q, Last: i == len(all)-1, Position: p.position(s.Start)})
 	}
 	return p.f, nil
 }

@@ -352,4 +352,6 @@ type Step struct {
 	At
 	Query *SQL
 	Last  bool
+	// Position is the character position of the statement in the body.
+	Position int
 }
