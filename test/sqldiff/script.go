@@ -8,8 +8,8 @@ import (
 
 // Statement is one statement of a script, which is sent to both servers.
 //
-// A script is SQL. A statement ends with a semicolon at the end of a line. Lines that begin with
-// "--!" control how the next statement is run:
+// A script is SQL. A statement ends with a semicolon at the end of a line that is not between
+// $$ and $$. Lines that begin with "--!" control how the next statement is run:
 //
 //	--! ties                  rows that tie in the ORDER BY may come in any order
 //	--! bind int4=5 text='a b' =7 date=NULL
@@ -102,7 +102,7 @@ func ParseScript(path, text string) ([]*Statement, error) {
 			next.Line = i + 1
 		}
 		sql.WriteString(line + "\n")
-		if multi || !strings.HasSuffix(strings.TrimRight(line, " "), ";") {
+		if multi || !strings.HasSuffix(strings.TrimRight(line, " "), ";") || strings.Count(sql.String(), "$$")%2 == 1 {
 			continue
 		}
 		upper := strings.ToUpper(sql.String())
