@@ -4,12 +4,14 @@ import (
 	"fmt"
 	"os"
 	"strings"
+
+	"nodedb.internal/services/sql/sqlword"
 )
 
 // Statement is one statement of a script, which is sent to both servers.
 //
-// A script is SQL. A statement ends with a semicolon at the end of a line that is not between
-// $$ and $$. Lines that begin with "--!" control how the next statement is run:
+// A script is SQL. A statement ends with a semicolon at the end of a line that is not in the
+// $$ body of a CREATE or DO. Lines that begin with "--!" control how the next statement is run:
 //
 //	--! ties                  rows that tie in the ORDER BY may come in any order
 //	--! bind int4=5 text='a b' =7 date=NULL
@@ -102,7 +104,7 @@ func ParseScript(path, text string) ([]*Statement, error) {
 			next.Line = i + 1
 		}
 		sql.WriteString(line + "\n")
-		if multi || !strings.HasSuffix(strings.TrimRight(line, " "), ";") || strings.Count(sql.String(), "$$")%2 == 1 {
+		if multi || !strings.HasSuffix(strings.TrimRight(line, " "), ";") || endsInBody(sql.String()) {
 			continue
 		}
 		upper := strings.ToUpper(sql.String())
@@ -143,4 +145,10 @@ func parseParams(s string) ([]Param, error) {
 		out = append(out, p)
 	}
 	return out, nil
+}
+
+// endsInBody reports whether the text of a CREATE or DO statement ends between $$ and $$.
+func endsInBody(sql string) bool {
+	word := sqlword.First(sql)
+	return (word == "create" || word == "do") && strings.Count(sql, "$$")%2 == 1
 }
