@@ -36,15 +36,22 @@ func (s *Service) buildShadows(env *process.Env) {
 			return searchable.Indexer(index, &expr.Ctx{Context: context.Background(), Types: s.catalog.Current()})
 		},
 	})
-	env.Go(lifecycle.ShardReplay, "search indexes", func(ctx context.Context) error {
+	// The shadows stop with the shards, and are saved until the phase that waits for slow disks.
+	serving, stop := context.WithCancel(context.Background())
+	env.Drain(lifecycle.DrainingDataPlane, "search indexes", func(context.Context) error {
+		stop()
+		return nil
+	})
+	env.Go(lifecycle.ShardReplay, "saved search indexes", func(ctx context.Context) error {
+		defer context.AfterFunc(ctx, stop)()
 		s.mu.Lock()
 		store := s.state
 		s.mu.Unlock()
 		if store == nil {
 			return nil // Shutdown has already begun.
 		}
-		return s.api.Shadows.Run(ctx, store)
-	}, process.StopIn(lifecycle.PersistingWatermarks))
+		return s.api.Shadows.Run(serving, store)
+	}, process.StopIn(lifecycle.WALFsync))
 	if env.Clustered() {
 		env.Go(lifecycle.ShardReplay, "index memory", s.api.WatchIndexMemory, process.StopIn(lifecycle.DrainingControlPlane))
 	}

@@ -59,6 +59,10 @@ type note struct {
 // maxNotes limits the notes of a shadow. Further notes are replaced by a pass.
 const maxNotes = 1 << 18
 
+func newIndex(s *Set, id indexID, k kind.Shadowed) *index {
+	return &index{set: s, id: id, kind: k, wake: make(chan struct{}, 1), sources: map[*Feed]*source{}, views: map[*View]struct{}{}}
+}
+
 func (x *index) desc() *catalog.Index { return x.table.Load().Index(x.id.index) }
 
 // isPublic reports whether statements can search the index.

@@ -134,10 +134,7 @@ func (s *Set) follow(snap *catalog.Snapshot) {
 	for id, c := range wanted {
 		x := s.indexes[id]
 		if x == nil {
-			x = &index{
-				set: s, id: id, kind: indexes.Shadowed(c.Index(id.index)), wake: make(chan struct{}, 1),
-				sources: map[*Feed]*source{}, views: map[*View]struct{}{},
-			}
+			x = newIndex(s, id, indexes.Shadowed(c.Index(id.index)))
 			for _, f := range s.feeds {
 				x.attach(f)
 			}

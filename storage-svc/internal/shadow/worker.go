@@ -106,7 +106,8 @@ type pass struct {
 	next   []byte // the store key at which it continues
 }
 
-func (w *worker) run(ctx context.Context) error {
+// start loads the shadow or creates an empty one, and makes searches use it once the passes are done.
+func (w *worker) start() error {
 	w.began, w.savedAt = time.Now(), time.Now()
 	w.charge(0)
 	if !w.load() {
@@ -117,13 +118,21 @@ func (w *worker) run(ctx context.Context) error {
 		w.rows = newRowTable()
 	}
 	w.replace(w.shadow, w.rows, nil)
+	return nil
+}
+
+func (w *worker) run(ctx context.Context) error {
+	if err := w.start(); err != nil {
+		return err
+	}
 	tick := time.NewTicker(idleCheck)
 	defer tick.Stop()
 	for {
 		busy, err := w.step(ctx)
 		if ctx.Err() != nil {
 			intact := err == nil || errors.Is(err, ctx.Err()) || errors.Is(err, errStopped)
-			if intact && w.changes > 0 && !errors.Is(context.Cause(ctx), errDropped) {
+			// The next start repeats a few changes in less time than it takes to save them.
+			if intact && w.changes > w.rows.count.Load()/100 && !errors.Is(context.Cause(ctx), errDropped) {
 				w.save()
 			}
 			return nil
