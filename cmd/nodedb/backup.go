@@ -230,7 +230,9 @@ func progressPrinter(out io.Writer) func(archive.Progress) {
 	const every = 5 * time.Second
 	last := time.Now()
 	return func(p archive.Progress) {
-		if time.Since(last) >= every {
+		if p.Warning != "" {
+			fmt.Fprintf(out, "Warning: %s\n", shell.Line(p.Warning))
+		} else if time.Since(last) >= every {
 			last = time.Now()
 			fmt.Fprintf(out, "%d rows, %s; table %s\n", p.Rows, formatBytes(p.Bytes), shell.Line(p.Table))
 		}

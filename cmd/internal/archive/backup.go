@@ -21,8 +21,9 @@ import (
 type Progress struct {
 	Table   string // the table being processed
 	Rows    int64
-	Bytes   int64 // the size of those rows
-	Written int64 // bytes that a backup added to the store
+	Bytes   int64  // the size of those rows
+	Written int64  // bytes that a backup added to the store
+	Warning string // says what a restore has left out; if it is set, no other field is
 }
 
 // saveEvery is how often a running backup or restore saves a checkpoint.

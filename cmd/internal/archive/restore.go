@@ -293,11 +293,14 @@ func (l *loader) withNames(o *backup.Object) error {
 	return err
 }
 
-// addPostLoadConstraints adds unique indexes and foreign keys to the tables, after all rows are restored.
+// addPostLoadConstraints adds unique indexes, search indexes and foreign keys to the tables, after all
+// rows are restored.
 func (l *loader) addPostLoadConstraints(ctx context.Context) error {
 	if err := l.createObjects(ctx, l.server, l.restoreMarker()); err != nil { // A resumed restore must not write rows again.
 		return err
 	}
+	l.server.warn = func(message string) { l.report(Progress{Warning: message}) }
+	defer func() { l.server.warn = nil }()
 	for _, references := range []bool{false, true} { // Foreign keys come last because they may need unique indexes.
 		for _, t := range l.m.Tables {
 			c := *t.Collection
@@ -305,6 +308,8 @@ func (l *loader) addPostLoadConstraints(ctx context.Context) error {
 				c.ForeignKeys = nil
 			} else if len(c.ForeignKeys) == 0 {
 				continue
+			} else { // An index that was skipped is not tried again.
+				c.Indexes = slices.DeleteFunc(slices.Clone(c.Indexes), func(i catalog.Index) bool { return !i.Unique })
 			}
 			l.now.Table = c.Name
 			l.report(l.now)

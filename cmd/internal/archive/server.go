@@ -21,6 +21,8 @@ import (
 type Server struct {
 	config *pgconn.Config
 	conn   *pgconn.PgConn
+	// warn, unless nil, receives the cluster's warnings, also those on the connections of Another.
+	warn func(message string)
 }
 
 // retryTimeout is how long a statement is retried without making progress.
@@ -38,6 +40,11 @@ func Connect(ctx context.Context, dsn string) (*Server, error) {
 	config.RuntimeParams["statement_timeout"] = "0"
 	config.RuntimeParams[backup.FormatSetting] = strconv.Itoa(catalog.Format)
 	s := &Server{config: config}
+	config.OnNotice = func(_ *pgconn.PgConn, n *pgconn.Notice) {
+		if s.warn != nil {
+			s.warn(n.Message)
+		}
+	}
 	s.conn, err = pgconn.ConnectConfig(ctx, config)
 	return s, err
 }

@@ -4,6 +4,7 @@ import (
 	"context"
 
 	"nodedb.internal/gateway-svc/internal/executor/backup"
+	"nodedb.internal/gateway-svc/internal/pgcatalog"
 	"nodedb.internal/gateway-svc/internal/sql/ast"
 	"nodedb.internal/services/base/dberr"
 	"nodedb.internal/services/rpc/rpcclient"
@@ -83,4 +84,8 @@ func (s backupSession) CheckCommittedDDL(ctx context.Context) error {
 
 func (s backupSession) Apply(ctx context.Context, change *catalog.Change) error {
 	return s.x.applyCatalogChanges(ctx, change)
+}
+
+func (s backupSession) IndexStatement(c *catalog.Collection, x *catalog.Index) string {
+	return pgcatalog.IndexStatement(s.x.view.snap, &s.x.view, c, x)
 }

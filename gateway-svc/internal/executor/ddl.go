@@ -9,7 +9,7 @@ import (
 	"nodedb.internal/services/schema/catalog"
 )
 
-// changeAll runs a plan that changes the catalog, atomically.
+// changeAll runs a plan that changes the catalog, atomically unless the changes are independent.
 func (x *execution) changeAll(ctx context.Context, p *physical.Prepared) error {
 	if err := x.mayChange(p.Changes); err != nil {
 		return err
@@ -38,7 +38,7 @@ func (x *execution) changeAll(ctx context.Context, p *physical.Prepared) error {
 		}
 		return nil
 	}
-	if len(p.Changes)+len(p.Sequences) > 1 || setsType(p, true) || x.callsRoutinesForRows(p.Changes) {
+	if len(p.Changes)+len(p.Sequences) > 1 && !p.Independent || setsType(p, true) || x.callsRoutinesForRows(p.Changes) {
 		return x.runInTransaction(ctx, all)
 	}
 	return all()

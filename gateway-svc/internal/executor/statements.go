@@ -51,6 +51,7 @@ func statementHandlers() []statementHandler {
 
 		// DDL that takes more than one plan, or that depends on the transaction block.
 		handler[*ast.CreateIndex]{run: (*execution).runCreateIndex},
+		handler[*ast.Reindex]{run: (*execution).runReindex},
 		handler[*ast.Drop]{run: (*execution).runDrop},
 		handler[*ast.CreateSchema]{run: (*execution).runCreateSchema},
 		handler[*ast.CreateTableAs]{run: (*execution).runCreateTableAs, describe: (*execution).describeCreateTableAs},

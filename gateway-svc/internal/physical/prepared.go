@@ -52,6 +52,8 @@ type Prepared struct {
 	ReadAt uint64
 	// NoParams is the error to return if the statement has parameters but is run without values.
 	NoParams *dberr.Error
+	// Independent is set if each of Changes may take effect on its own, so that they need no transaction.
+	Independent bool
 	// ReadOnly is set if the statement neither writes nor locks rows.
 	ReadOnly bool
 	// ReadsSessionObjects is set if the statement reads Execution.SessionObjects.

@@ -36,6 +36,7 @@ func init() {
 	registerPlanner((*binder).planAlter)
 	registerPlanner((*binder).planCreateSequence)
 	registerPlanner((*binder).planCreateIndex)
+	registerPlanner((*binder).planReindex)
 	registerPlanner((*binder).planCreateView)
 	registerPlanner(planCreateGraph)
 	registerPlanner(planAlterGraph)

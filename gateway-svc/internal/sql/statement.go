@@ -95,7 +95,9 @@ func (p *parser) parseStatement() ast.Stmt {
 		return &ast.Call{At: at, Func: f}
 	case kwReassign:
 		return p.reassignOwned(at)
-	case kwCluster, kwReindex, kwSecurity, kwImport, kwLoad:
+	case kwReindex:
+		return p.parseReindex()
+	case kwCluster, kwSecurity, kwImport, kwLoad:
 		return p.skipUnsupported(at, joinUpper(p.consume()))
 	}
 	if s := p.nodeDBStatement(at); s != nil {

@@ -25,6 +25,7 @@ func (e *Engine) List(s *metagroup.State) []rpcclient.SchemaJob {
 		if steps, err := stepsOf(j); err == nil {
 			job.Step = fmt.Sprintf("%s (%d of %d)", steps[j.Step-1].Name, j.Step, len(steps))
 			job.Cancelable = canRollBack(j, &steps[j.Step-1])
+			job.Build = indexBuildOf(j, &steps[j.Step-1])
 		}
 		if j.Undo {
 			job.State = "rolling back"
@@ -44,6 +45,23 @@ func (e *Engine) List(s *metagroup.State) []rpcclient.SchemaJob {
 	return all
 }
 
+// indexBuildOf returns the progress of a job that builds an index, and nil for any other job. The
+// phases have PostgreSQL's names.
+func indexBuildOf(j *metagroup.Job, step *schema.Step) *rpcclient.IndexBuild {
+	x := j.Change.CreateIndex
+	if x == nil || !canRollBack(j, step) {
+		return nil
+	}
+	b := &rpcclient.IndexBuild{Collection: j.Collection, Index: x.Index.ID, Phase: "waiting for writers before build"}
+	if len(step.Work) > 0 {
+		b.Phase = "building index"
+	}
+	for _, p := range j.Progress {
+		b.Rows += p.Rows
+	}
+	return b
+}
+
 // changeName returns the SQL command that a job stands for.
 func changeName(j *metagroup.Job) string {
 	switch c := &j.Change; {
@@ -51,6 +69,8 @@ func changeName(j *metagroup.Job) string {
 		return "CREATE TABLE"
 	case c.AlterCollection != nil:
 		return "ALTER TABLE"
+	case c.CreateIndex != nil && c.CreateIndex.Replaces != 0:
+		return "REINDEX"
 	case c.CreateIndex != nil:
 		return "CREATE INDEX"
 	case c.DropIndexes != nil:

@@ -20,6 +20,11 @@ func (b *changeBuilder) createIndex(x *catalog.CreateIndex) error {
 		return err
 	}
 	change := *x
+	if x.Replaces != 0 {
+		if change.Index, err = b.copyOfIndex(c, x.Replaces); err != nil {
+			return err
+		}
+	}
 	if err := b.defineIndex(c, &change.Index); err != nil {
 		return err
 	}

@@ -119,6 +119,8 @@ func allSteps(j *metagroup.Job) ([]Step, error) {
 		return foreignSteps(j), nil
 	case c.CreateIndex != nil && j.Undo:
 		return undoCreateIndex(j), nil
+	case c.CreateIndex != nil && c.CreateIndex.Replaces != 0:
+		return reindexSteps(j), nil
 	case c.CreateIndex != nil:
 		return createIndexSteps(j), nil
 	case c.DropIndexes != nil && !j.Undo:

@@ -41,6 +41,8 @@ func (j *Authorizer) Change(c *catalog.Change) error {
 		return j.forEachCollection(c.EmptyCollections.IDs, func(t *catalog.Collection) error { return j.MayTruncate(t, c.EmptyCollections.Restart) })
 	case c.AlterCollection != nil:
 		return j.withCollection(c.AlterCollection.ID, func(t *catalog.Collection) error { return j.alterCollection(t, c.AlterCollection.Actions) })
+	case c.CreateIndex != nil && c.CreateIndex.Replaces != 0:
+		return j.withCollection(c.CreateIndex.Collection, j.Owns)
 	case c.CreateIndex != nil:
 		return j.withCollection(c.CreateIndex.Collection, j.MayIndex)
 	case c.DropIndexes != nil:

@@ -9,6 +9,7 @@ import (
 	"nodedb.internal/services/auth/audit"
 	"nodedb.internal/services/base/dberr"
 	"nodedb.internal/services/rpc/wire"
+	"nodedb.internal/services/schema/catalog"
 )
 
 // SecurityAdmin is the security and administration API of the metadata group's leader. It checks
@@ -52,6 +53,16 @@ type SchemaJob struct {
 	Cancelable bool      `json:"cancelable"`
 	// Error is why the job is waiting, rolling back or halted.
 	Error string `json:"error,omitempty"`
+	// Build is set while the job builds an index.
+	Build *IndexBuild `json:"build,omitempty"`
+}
+
+// IndexBuild is the progress of CREATE INDEX or REINDEX.
+type IndexBuild struct {
+	Collection catalog.ID `json:"collection"`
+	Index      catalog.ID `json:"index"`
+	Phase      string     `json:"phase"`
+	Rows       int64      `json:"rows"` // as of the last time that the job saved its progress
 }
 
 // Digest holds the catalog.Snapshot.Digest of one catalog version, both with and without secrets.

@@ -186,6 +186,8 @@ type CreateIndex struct {
 	Version     uint32 `json:"version"`
 	Index       Index  `json:"index"`
 	IfNotExists bool   `json:"if_not_exists,omitempty"`
+	// Replaces is the index that REINDEX rebuilds. The membership service then fills in Index.
+	Replaces ID `json:"replaces,omitempty"`
 }
 
 // DropIndexes drops secondary indexes.

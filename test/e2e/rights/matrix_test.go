@@ -142,6 +142,7 @@ var statements = map[string]map[string]privilegeLevel{
 	"CreateTable":     {"CREATE TABLE m.made (id int)": owner, "CREATE TIMESERIES m.made (time timestamptz)": owner, "CREATE TABLE public.made (id int)": superuser},
 	"CreateTableAs":   {"CREATE TEMP TABLE made AS TABLE m.t; TABLE made": granted, "CREATE MATERIALIZED VIEW m.made AS SELECT 1": owner},
 	"CreateView":      {"CREATE VIEW m.made AS SELECT 1": owner, "CREATE TEMP VIEW made AS TABLE m.t; TABLE made": granted},
+	"Reindex":         {"REINDEX TABLE m.t": owner},
 	"CreateIndex":     {"CREATE INDEX ON m.plain (id)": owner},
 	"CreateSequence":  {"CREATE SEQUENCE m.made": owner},
 	"AlterSequence":   {"ALTER SEQUENCE m.s RESTART": owner},

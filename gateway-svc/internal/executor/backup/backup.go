@@ -53,6 +53,8 @@ type Session interface {
 	Setting(name string) string
 	// ExprContext returns the context in which the session evaluates expressions.
 	ExprContext(ctx context.Context) *expr.Ctx
+	// IndexStatement returns the statement that creates the index x on c.
+	IndexStatement(c *catalog.Collection, x *catalog.Index) string
 	// AuditRead records in the audit log that a collection is backed up, if it is audited.
 	AuditRead(ctx context.Context, id catalog.ID) error
 

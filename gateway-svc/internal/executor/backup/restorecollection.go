@@ -3,12 +3,14 @@ package backup
 import (
 	"bytes"
 	"context"
+	"fmt"
 	"slices"
 
 	"nodedb.internal/services/base/dberr"
 	"nodedb.internal/services/rpc/wire"
 	"nodedb.internal/services/schema/backup"
 	"nodedb.internal/services/schema/catalog"
+	"nodedb.internal/services/schema/index"
 )
 
 // restoreCollection creates a collection from a backup, or completes it. Anything that already
@@ -32,13 +34,17 @@ func (x *statement) restoreCollection(ctx context.Context, o *backup.Object, rol
 		paused := *c.Retention
 		paused.Paused, c.Retention = true, &paused
 	}
-	c.Indexes = slices.DeleteFunc(c.Indexes, func(i catalog.Index) bool { return i.Unique })
+	c.Indexes = slices.DeleteFunc(c.Indexes, isBuiltLast)
 	err = x.session.Apply(ctx, &catalog.Change{CreateCollection: &catalog.CreateCollection{Collection: *c, IfNotExists: true}})
 	if err != nil || o.Position == nil {
 		return err
 	}
 	return x.advanceSequence(ctx, c, *o.Position)
 }
+
+// isBuiltLast reports whether an index is created only after the rows are restored. An index with a
+// shadow is, because otherwise a lack of index memory would stop the restore.
+func isBuiltLast(x catalog.Index) bool { return x.Unique || index.Shadowed(&x) != nil }
 
 // restoredID returns the ID that a collection to which o refers has in this cluster.
 func (x *statement) restoredID(ctx context.Context, o *backup.Object, id catalog.ID) (catalog.ID, error) {
@@ -71,7 +77,8 @@ func (x *statement) advanceSequence(ctx context.Context, c *catalog.Collection, 
 }
 
 // completeCollection adds the parts of c that the restored collection still lacks: its owning
-// column, defaults that refer to objects created after it, unique indexes and foreign keys.
+// column, defaults that refer to objects created after it, the indexes that are built last, and foreign
+// keys. It skips an index for which there is not enough memory, with a warning.
 func (x *statement) completeCollection(ctx context.Context, c *catalog.Collection) error {
 	now, err := x.restoredCollection(ctx, backup.NameOf(c))
 	if err != nil {
@@ -94,7 +101,7 @@ func (x *statement) completeCollection(ctx context.Context, c *catalog.Collectio
 		}
 	}
 	for _, i := range c.Indexes {
-		if !i.Unique || now.IndexNamed(i.Name) != nil && now.IndexNamed(i.Name).State == catalog.Public {
+		if !isBuiltLast(i) || now.IndexNamed(i.Name) != nil && now.IndexNamed(i.Name).State == catalog.Public {
 			continue
 		}
 		err := x.session.Apply(ctx, &catalog.Change{CreateIndex: &catalog.CreateIndex{Collection: now.ID, Index: i}})
@@ -106,6 +113,11 @@ func (x *statement) completeCollection(ctx context.Context, c *catalog.Collectio
 			if there || failed != nil {
 				err = failed
 			}
+		}
+		if dberr.CodeOf(err) == dberr.OutOfMemory && !i.Unique {
+			x.session.Warn(fmt.Sprintf("index \"%s\" was not restored because it does not fit into --index-memory. Raise that limit, and run: %s;",
+				i.Name, x.session.IndexStatement(now, &i)))
+			continue
 		}
 		if err != nil {
 			return err
