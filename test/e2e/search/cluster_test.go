@@ -47,7 +47,9 @@ func TestSearchesAgreeWithScansThroughFaults(t *testing.T) {
 			answer, _ := builder.ask("REINDEX TABLE notes")
 			built <- answer
 		}()
-		await(t, "a build", func() bool { return len(built) > 0 || s.do("SELECT count(*) FROM pg_stat_progress_create_index") != "0" })
+		await(t, "a build", func() bool {
+			return len(built) > 0 || s.do("SELECT count(*) FROM pg_stat_progress_create_index") != "0"
+		})
 		leader.Kill()
 		if answer := <-built; answer != "REINDEX" {
 			t.Fatalf("REINDEX: %s", answer)
