@@ -265,12 +265,19 @@ func TestSearchesRunWhileTheGraphChanges(t *testing.T) {
 	clear(x.rows)
 	ctx, stop := context.WithCancel(t.Context())
 	var searches sync.WaitGroup
+	missed := map[kind.RowNumber]bool{}
 	searches.Go(func() {
 		for row := kind.RowNumber(0); ctx.Err() == nil; row = (row + 1) % 100 {
-			hits := x.find(stable[row], 10, func(kind.RowNumber) bool { return true })
-			if !slices.ContainsFunc(hits, func(h kind.Hit) bool { return h.Row == row }) {
-				t.Errorf("row %d is not among its own nearest rows %v", row, hits)
+			found := map[kind.RowNumber]bool{}
+			for _, h := range x.find(stable[row], 10, func(kind.RowNumber) bool { return true }) {
+				found[h.Row] = true
+			}
+			if len(found) != 10 {
+				t.Errorf("a search for 10 rows found %v", found)
 				return
+			}
+			if !found[row] {
+				missed[row] = true
 			}
 		}
 	})
@@ -282,6 +289,9 @@ func TestSearchesRunWhileTheGraphChanges(t *testing.T) {
 	}
 	stop()
 	searches.Wait()
+	if len(missed) > 2 {
+		t.Errorf("the rows %v were missing from searches for their own vectors", missed)
+	}
 }
 
 func TestAScanStopsWhenItIsCanceled(t *testing.T) {

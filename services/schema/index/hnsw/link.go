@@ -136,7 +136,22 @@ func (b *builder) chooseLinks(node uint32, earlier []uint32) {
 			}
 		}
 		b.candidates = b.appendResults(b.candidates[:0])
-		g.links(node, layer).set(b.chooseDiverse(node, g.maxLinks(layer)))
+		b.chooseDiverse(node, g.maxLinks(layer))
+		b.addNearest(layer)
+		g.links(node, layer).set(b.chosen)
+	}
+}
+
+// addNearest adds the nearest of the remaining candidates to b.chosen, on layer 0 and until that
+// has 3/4 of m nodes. Diversity alone leaves some nodes with so few links that walks miss them.
+func (b *builder) addNearest(layer int) {
+	for _, c := range b.candidates {
+		if layer > 0 || len(b.chosen) >= 3*b.g.m/4 {
+			break
+		}
+		if b.g.findTwin(c.node(), b.chosen) < 0 {
+			b.chosen = append(b.chosen, c.node())
+		}
 	}
 }
 

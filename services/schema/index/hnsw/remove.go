@@ -148,6 +148,7 @@ func (b *builder) repairLinks(node uint32, layer int) {
 	kept := len(b.chosen)
 	b.findReplacements(node, layer, 2*kept <= len(list.nodes()))
 	b.addDiverse(node, len(list)-1)
+	b.addNearest(layer)
 	list.set(b.chosen)
 	for _, n := range b.chosen[kept:] {
 		if theirs := g.links(n, layer); !theirs.isFull() && !theirs.has(node) && !g.haveSameRecord(n, node) {
