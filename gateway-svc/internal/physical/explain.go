@@ -160,9 +160,6 @@ func (n *Sort) Explain(e *Explainer) *ExplainNode {
 
 // Explain describes the node.
 func (n *Limit) Explain(e *Explainer) *ExplainNode {
-	if n.Doubled {
-		return &ExplainNode{Name: "first candidates", Inputs: e.explainNodes(n.Input)}
-	}
 	return &ExplainNode{Name: "limit", Inputs: e.explainNodes(n.Input)}
 }
 

@@ -72,7 +72,6 @@ type (
 		Input         Node
 		Count, Offset *exec.Compiled
 		Head          bool // the rows before Offset are returned too
-		Doubled       bool // with Head, twice as many rows are returned
 	}
 
 	// Distinct returns one row, or Count rows, for each value of On. A nil On means all columns.
@@ -219,9 +218,6 @@ func (n *Limit) Open(ctx context.Context, x *Execution) (exec.Operator, error) {
 	if n.Head {
 		count, err = limitOf(x, n.Count, n.Offset)
 		offset = 0
-	}
-	if n.Doubled && count > 0 {
-		count += min(count, math.MaxInt64-count)
 	}
 	return &exec.Limit{Input: in, Count: count, Offset: offset}, err
 }

@@ -165,8 +165,10 @@ type (
 		Input         Rel
 		Count, Offset expr.Expr
 		KeepsOffset   bool // the rows before the offset are returned too, for a limit further up
-		Doubled       bool // with KeepsOffset, twice as many rows are returned, for a sort further up
-		Barrier       bool // the input is a security barrier view
+		// Otherwise is set if Input is only approximately ordered, and has the same rows in any order.
+		// The limit then only selects candidates for a sort, as physical.Candidates describes.
+		Otherwise Rel
+		Barrier   bool // the input is a security barrier view
 	}
 
 	// Distinct keeps the first row for each value of On. A nil On means all columns.

@@ -207,7 +207,7 @@ func (lo *Lowerer) computeEstimate(r logical.Rel) (e logical.Estimate) {
 		return e
 	case *logical.Limit:
 		in, g := r.Input, lo.goalOf(r)
-		if r.Doubled {
+		if r.Otherwise != nil {
 			e = lo.estimate(in)
 			e.Rows = min(e.Rows, overfetch*g.Rows)
 			return e

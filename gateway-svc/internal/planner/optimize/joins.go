@@ -236,10 +236,12 @@ func (k *joinBlock) planJoins(r logical.Rel, g *logical.Goal) (out logical.Rel, 
 	}
 	if early := k.fastStartSearch(*g, order[0], all.Rows); early != nil {
 		if o, some := early.bestOrder(); o != nil && some.Cost < all.Cost+all.Rows*keepCost {
-			if early.streamed {
-				return k.restoreProjection(r, firstCandidates(early.buildTree(o), g.Limit)), false
+			if !early.streamed {
+				return k.restoreProjection(r, early.buildTree(o)), true
 			}
-			return k.restoreProjection(r, early.buildTree(o)), true
+			if !k.lo.opt.CallsVolatile(r) { // Both plans may run.
+				return k.restoreProjection(r, firstCandidates(early.buildTree(o), s.buildTree(order), g.Limit)), false
+			}
 		}
 	}
 	return k.restoreProjection(r, s.buildTree(order)), false

@@ -197,6 +197,9 @@ func (lo *Lowerer) addSort(in Lowered, by []expr.SortKey, l *logical.Limit) (_ L
 }
 
 func (lo *Lowerer) lowerLimit(r *logical.Limit, need logical.ColumnSet) (Lowered, error) {
+	if r.Otherwise != nil {
+		return lo.lowerCandidates(r, need)
+	}
 	lo.opt.lockOnDemand(r.Input)
 	if j := lo.hoistRankingOperand(r); j != nil {
 		return lo.lowerAndClose(j, need)
@@ -208,7 +211,7 @@ func (lo *Lowerer) lowerLimit(r *logical.Limit, need logical.ColumnSet) (Lowered
 	if err != nil {
 		return Lowered{}, err
 	}
-	n := &physical.Limit{Input: in.Node, Head: r.KeepsOffset, Doubled: r.Doubled}
+	n := &physical.Limit{Input: in.Node, Head: r.KeepsOffset}
 	if n.Count, _, err = lo.Compile(r.Count, nil); err != nil {
 		return Lowered{}, err
 	}
@@ -222,9 +225,6 @@ func (lo *Lowerer) lowerLimit(r *logical.Limit, need logical.ColumnSet) (Lowered
 func (lo *Lowerer) lowerLimitInput(r *logical.Limit, need logical.ColumnSet) (Lowered, error) {
 	if s, ok := r.Input.(*logical.Sort); ok {
 		return lo.lowerSort(s, need, r)
-	}
-	if r.Doubled { // Its input has been planned, and must not stop early.
-		return lo.lowerAndClose(r.Input, need)
 	}
 	wanted, _ := lo.planForGoal(r.Input, lo.goalOf(r))
 	in, err := lo.lower(wanted, need)

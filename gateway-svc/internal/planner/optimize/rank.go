@@ -20,7 +20,8 @@ import (
 //   - If shards can evaluate all conditions, the limit is pushed down. Each search then returns its
 //     best k rows, exactly sorted, and the gateway merges them as for any other sort.
 //   - If the gateway can still reject rows, through a condition, a row policy or a join, no limit
-//     is known. The searches stream their rows, and the gateway sorts the first 2k that remain.
+//     is known. The searches stream their rows, and the gateway sorts the first 2k that remain. If too
+//     few remain, it runs the plan without the index instead, so the conditions must not be volatile.
 
 const (
 	// rankCost is the cost of finding the best candidates in an index, in microseconds.
@@ -137,11 +138,11 @@ func (lo *Lowerer) useRanking(o *OpenRead) error {
 // is the first candidates of a streamed search, provided that this is cheaper.
 func (lo *Lowerer) planScanForGoal(r *logical.Scan, g logical.Goal) logical.Rel {
 	whole := r.WithGoal(g)
-	if len(g.Keys) == 0 || !slices.ContainsFunc(r.WithPolicy().Conds, IsGatewayOnly) {
+	if len(g.Keys) == 0 || !slices.ContainsFunc(r.WithPolicy().Conds, IsGatewayOnly) || lo.opt.CallsVolatile(r.WithPolicy()) {
 		return whole
 	}
 	if s := lo.streamedScan(r, g); s != nil && lo.estimate(s).Total() < lo.estimate(whole).Total() {
-		return firstCandidates(s, g.Limit)
+		return firstCandidates(s, r, g.Limit)
 	}
 	return whole
 }
@@ -163,10 +164,46 @@ func (lo *Lowerer) streamedScan(r *logical.Scan, g logical.Goal) *logical.Scan {
 }
 
 // firstCandidates keeps the rows of an approximately ordered input among which a sort finds the
-// rows for the limit l.
-func firstCandidates(in logical.Rel, l *logical.Limit) logical.Rel {
-	return &logical.Limit{Input: in, Count: l.Count, Offset: l.Offset, KeepsOffset: true, Doubled: true}
+// rows for the limit l. otherwise produces all the rows of that input in any order.
+func firstCandidates(streamed, otherwise logical.Rel, l *logical.Limit) logical.Rel {
+	return &logical.Limit{Input: streamed, Otherwise: otherwise, Count: l.Count, Offset: l.Offset, KeepsOffset: true}
 }
+
+// lowerCandidates lowers the result of firstCandidates.
+func (lo *Lowerer) lowerCandidates(r *logical.Limit, need logical.ColumnSet) (Lowered, error) {
+	streamed, err := lo.lowerAndClose(r.Input, need)
+	if err != nil {
+		return Lowered{}, err
+	}
+	var cols []logical.Column
+	for i, t := range streamed.Node.Types() {
+		if id := streamed.cols[i]; id >= 0 && need.Has(id) {
+			cols = append(cols, logical.Column{ID: id, Type: t})
+		}
+	}
+	if streamed, err = lo.arrangeColumns(streamed, cols); err != nil {
+		return Lowered{}, err
+	}
+	otherwise, err := lo.lowerAndClose(r.Otherwise, need)
+	if err == nil {
+		otherwise, err = lo.arrangeColumns(otherwise, cols)
+	}
+	n := &physical.Candidates{Streamed: streamed.Node, Otherwise: otherwise.Node}
+	if err == nil {
+		n.Count, _, err = lo.Compile(r.Count, nil)
+	}
+	if err == nil {
+		n.Offset, _, err = lo.Compile(r.Offset, nil)
+	}
+	return Lowered{Node: n, cols: streamed.cols}, err
+}
+
+// A streamed search is abandoned after it has returned minStreamedRows and one in streamedShare of
+// the table's rows. The minimum allows for the rows that a lookup join reads ahead.
+const (
+	minStreamedRows = 6000
+	streamedShare   = 25
+)
 
 // streamInOrder finishes the open read of a scan whose goal is streamed.
 func (lo *Lowerer) streamInOrder(in Lowered, need logical.ColumnSet) (Lowered, error) {
@@ -174,14 +211,19 @@ func (lo *Lowerer) streamInOrder(in Lowered, need logical.ColumnSet) (Lowered, e
 	keys, conds := o.scan.Goal.Keys, o.GatewayConds
 	o.GatewayConds = nil // They keep the order, and there is no limit that they could falsify.
 	pushed, err := lo.pushSort(o, keys, nil)
-	if o.GatewayConds = conds; err == nil && pushed && o.path.rank != nil {
+	if err == nil && pushed && o.path.rank != nil {
 		err = lo.useRanking(o)
+	}
+	if err == nil {
+		in, err = lo.closeRead(in, lo.withUsedColumns(need, conds...))
 	}
 	if err != nil {
 		return Lowered{}, err
 	}
 	lo.recordEstimate(o.Read, o.scan)
-	if in, err = lo.closeRead(in, need); err != nil || pushed {
+	_, rows := lo.tableStats(o.scan.Collection)
+	in.Node = &physical.CappedStream{Input: in.Node, Rows: int(max(minStreamedRows, rows/streamedShare))}
+	if in, err = lo.addFilter(in, conds); err != nil || pushed {
 		return in, err
 	}
 	return lo.addSort(in, keys, nil)
