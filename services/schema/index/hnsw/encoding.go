@@ -124,6 +124,30 @@ func (e *encoding) compare(query []byte, rows []uint32, out []float32) {
 	}
 }
 
+// errorOf estimates by how much far, the result of compare for a row, can differ from the result for
+// the original vectors.
+func (e *encoding) errorOf(query []byte, row uint32, far float64) float64 {
+	const rounding = 1e-5 // generous for sums of float32 values
+	switch {
+	case e.metric == innerProduct: // The error depends on lengths that records do not have.
+		return math.Inf(1)
+	case e.center == nil && e.metric == cosine:
+		return rounding * (far + 0.1)
+	case e.center == nil:
+		return rounding * far
+	}
+	// Rounding adds uniform noise to each element, whose variance is scale²/12. That lengthens the
+	// difference of two records, and changes far by its product with this difference.
+	var variance, lengths float64
+	for _, record := range [...][]byte{query, e.records.Record(row)} {
+		trailer := record[len(record)-distance.Int8Trailer:]
+		scale := float64(distance.Float32At(trailer))
+		variance, lengths = variance+scale*scale/12, lengths+float64(distance.Float32At(trailer[4:]))
+	}
+	const deviations = 3
+	return deviations*math.Sqrt(2*max(far, 0)*variance) + float64(e.dims)*variance/2 + rounding*lengths
+}
+
 // centerSamples is the number of records from which the center is computed.
 const centerSamples = 127
 

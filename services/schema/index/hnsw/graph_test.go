@@ -7,6 +7,7 @@ import (
 	"errors"
 	"fmt"
 	"maps"
+	"math"
 	"math/rand/v2"
 	"slices"
 	"sync"
@@ -16,6 +17,7 @@ import (
 	"nodedb.internal/services/schema/catalog"
 	"nodedb.internal/services/schema/index/kind"
 	"nodedb.internal/services/schema/plan"
+	"nodedb.internal/services/sql/distance"
 	"nodedb.internal/services/sql/expr"
 	"nodedb.internal/services/sql/value"
 )
@@ -177,6 +179,25 @@ func TestEveryOperatorClassFindsTheNearestRows(t *testing.T) {
 			x.maintainFully()
 			x.wantRecall("linked rows", 0.97, x.exists)
 		})
+	}
+}
+
+func TestExactRanksAreWithinTheErrorOfHits(t *testing.T) {
+	x := newTestIndex(t, "vector_l2_ops", 64)
+	x.addRandom(2000)
+	outside, informative := 0, 0
+	for range 100 {
+		query := x.randomVector()
+		for _, h := range x.find(query, 20, x.exists) {
+			if exact := distance.Sum(distance.SquaredDifference, query, x.rows[h.Row]) / 2; math.Abs(h.Rank-exact) > h.Error {
+				outside++
+			} else if h.Error < exact/10 {
+				informative++
+			}
+		}
+	}
+	if outside > 10 || informative < 1900 {
+		t.Errorf("of 2000 hits, %d are outside their error, and %d have an error below 10%%", outside, informative)
 	}
 }
 

@@ -2,6 +2,7 @@ package hnsw
 
 import (
 	"context"
+	"slices"
 	"strconv"
 	"sync"
 
@@ -83,10 +84,15 @@ func (s *search) Find(ctx context.Context, dst []kind.Hit, want kind.Wanted) ([]
 	}
 	w := searchers.Get().(*searcher)
 	w.g, w.accept = s.g, want.Accept
+	s.g.mu.RLock()
+	defer s.g.mu.RUnlock()
 	err := w.find(ctx, s.query, max(s.ef, want.Limit), want.Limit)
 	w.results = w.appendResults(w.results[:0])
-	for _, n := range w.results[:min(want.Limit, len(w.results))] {
-		dst = append(dst, kind.Hit{Row: kind.RowNumber(n.node()), Rank: float64(n.distance())})
+	best := w.results[:min(want.Limit, len(w.results))]
+	dst = slices.Grow(dst, len(best))
+	for _, n := range best {
+		far := float64(n.distance())
+		dst = append(dst, kind.Hit{Row: kind.RowNumber(n.node()), Rank: far, Error: s.g.enc.errorOf(w.query, n.node(), far)})
 	}
 	if w.g, w.accept = nil, nil; len(w.visited)+len(w.results) <= maxPooledNodes {
 		searchers.Put(w)
@@ -94,10 +100,9 @@ func (s *search) Find(ctx context.Context, dst []kind.Hit, want kind.Wanted) ([]
 	return dst, err
 }
 
+// find collects at least limit results, if there are as many. The caller holds the read lock.
 func (w *searcher) find(ctx context.Context, query value.Value, ef, limit int) error {
 	g := w.g
-	g.mu.RLock()
-	defer g.mu.RUnlock()
 	w.query = append(w.query[:0], make([]byte, g.enc.records.RecordSize())...)
 	w.floats = g.enc.encode(w.query, query, w.floats)
 	budget := len(g.states) / scanAdvantage

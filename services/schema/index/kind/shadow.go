@@ -68,7 +68,7 @@ const (
 	// Unranked searches return a superset of the matching rows, in ascending order of their numbers.
 	Unranked Ranking = iota
 	// Approximate searches return rows roughly in the order of the first sort key of the read.
-	// Storage reads twice as many rows as it needs, and sorts them.
+	// Storage reads up to twice as many rows as it needs, and sorts them.
 	Approximate
 	// Exact searches return rows in exactly the order of the first sort key, and equal keys have
 	// equal ranks. The rows that they never return tie for the last place.
@@ -99,6 +99,9 @@ type Hit struct {
 	Row RowNumber
 	// Rank is lower for better rows: a distance, or a negated score. Unranked searches leave it 0.
 	Rank float64
+	// Error is how far the Rank of an approximate search can plausibly be from the exact one. It is
+	// infinite if that is unknown.
+	Error float64
 }
 
 // Counter is an optional interface of a Search that answers plan.SearchCounts. The kind defines what

@@ -198,6 +198,9 @@ type ranking struct {
 	passedBefore int64
 	rest         rowSource // set once the search has turned to the rest of the rows
 	restIsTied   bool      // any of the rest is as good as any other
+	// Once as many rows as the limit have passed, hasEnough is set and worstNeeded bounds their ranks.
+	hasEnough   bool
+	worstNeeded float64
 }
 
 // minRerank is the least number of extra rows that an approximate search reads.
@@ -222,6 +225,8 @@ func (s *searcher) nextBest(ctx context.Context) (prefix []byte, v mvcc.Version,
 		switch {
 		case passed >= needed && (!needsTies || s.taken < len(s.hits) && s.hits[s.taken].Rank != s.hits[s.taken-1].Rank):
 			return nil, v, false, nil
+		case !exact && passed >= k && s.hasOnlyWorseHits():
+			return nil, v, false, nil
 		case s.taken < len(s.hits):
 			return s.nextHit(ctx)
 		case s.exhausted && (passed >= k || exact && s.op.OnlyHits):
@@ -245,6 +250,18 @@ func (s *searcher) nextBest(ctx context.Context) (prefix []byte, v mvcc.Version,
 		return nil, v, false, nil
 	}
 	return s.rest(ctx)
+}
+
+// hasOnlyWorseHits reports whether the unread hits of an approximate search are too far behind to
+// displace any of the rows that have reached the limit. It is false if there are no unread hits.
+func (s *searcher) hasOnlyWorseHits() bool {
+	if !s.hasEnough {
+		s.hasEnough, s.worstNeeded = true, math.Inf(-1)
+		for _, h := range s.hits[:s.taken] {
+			s.worstNeeded = max(s.worstNeeded, h.Rank+h.Error)
+		}
+	}
+	return s.taken < len(s.hits) && !slices.ContainsFunc(s.hits[s.taken:], func(h kind.Hit) bool { return h.Rank-h.Error <= s.worstNeeded })
 }
 
 // A hit costs about as much as scanning rowsPerHit rows, or as reading entriesPerHit rows through an index.
