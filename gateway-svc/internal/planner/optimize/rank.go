@@ -2,6 +2,7 @@ package optimize
 
 import (
 	"cmp"
+	"math"
 	"slices"
 
 	"nodedb.internal/gateway-svc/internal/physical"
@@ -99,15 +100,18 @@ func (lo *Lowerer) withRankedPaths(r *logical.Scan, others []*AccessPath) []*Acc
 func (lo *Lowerer) rankedCost(r *logical.Scan, p *AccessPath) logical.Estimate {
 	alternative := *p
 	alternative.rank = nil
-	r, onlyHits := withoutOwnScore(r)
-	if onlyHits {
-		alternative.search = nil
+	most := math.Inf(1)
+	if rest, onlyHits := withoutOwnScore(r); onlyHits {
+		if p.search != nil { // Ranking the matches is always cheaper than reading all of them.
+			most = lo.pathCost(r, &alternative).Work - rowCost
+		}
+		r, alternative.search = rest, nil
 	}
 	e := lo.pathCost(r.WithGoal(logical.Goal{}), &alternative)
 	_, all := lo.tableStats(r.Collection)
 	indexed := all * lo.estimateSelectivity(lo.indexPredicate(r, &AccessPath{index: p.rank.index}), logical.ColumnsOf(r))
 	candidates := min(indexed, overfetch*r.Goal.Rows*max(1, indexed/e.Rows))
-	e.Work = rankCost + candidates*entryCost + min(e.Rows, r.Goal.Rows)*returnCost
+	e.Work = min(most, rankCost+candidates*entryCost+min(e.Rows, r.Goal.Rows)*returnCost)
 	return e
 }
 
