@@ -10,7 +10,8 @@
 //     with a live server and fails if a recording is stale. testdata/excuses.txt lists statements
 //     that NodeDB does not support. Only feature_not_supported (0A000) can be excused, and an
 //     excuse that no statement needs is a failure.
-//   - TestGenerated, TestJoins and TestWrites generate random statements from a seed.
+//   - TestGenerated, TestInvertedIndexes, TestJoins and TestWrites generate random statements from
+//     a seed.
 //   - TestLockstep runs the statements of PostgreSQL's regression suite, which it reads from
 //     outside the repository; see [Lockstep]. testdata/lockstep/explained.txt lists the known
 //     differences.
