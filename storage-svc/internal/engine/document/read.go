@@ -28,6 +28,7 @@ type reader struct {
 	small  int            // rows to examine before failing with Spreads; 0 is unlimited
 	walk   *engine.Walker // set only for a scan
 	source rowSource      // replaces walk and keys in a search
+	score  *value.Value   // the last column of the next row; nil unless reuseScores has added it
 	keys   []plan.Key     // keys that remain to be read
 	looked int            // rows examined so far
 	batch  int            // rows to examine for the next batch
@@ -153,6 +154,9 @@ func (r *reader) gatherRows(ctx context.Context, b *value.Batch) error {
 	b.Reset(r.layout.all)
 	r.passed = r.passed[:0]
 	for bytes := 0; b.N < r.batch && bytes < exec.BatchBytes; {
+		if r.score != nil {
+			*r.score = value.Value{}
+		}
 		prefix, v, ok, err := r.next(ctx)
 		if err != nil {
 			return err
@@ -168,6 +172,9 @@ func (r *reader) gatherRows(ctx context.Context, b *value.Batch) error {
 		}
 		if r.vals, err = r.layout.decodeRow(r.vals, prefix, v); err != nil {
 			return err
+		}
+		if r.score != nil {
+			r.vals = append(r.vals, *r.score)
 		}
 		b.AppendRow(r.vals)
 		bytes += len(v.Value)

@@ -65,6 +65,9 @@ func (r *reader) asSearcher(op plan.Op) (engine.Reader, error) {
 		slices.ContainsFunc(s.op.Terms, func(t plan.SearchTerm) bool { return t.Part < 0 || t.Part >= parts }) {
 		return nil, dberr.New(dberr.Internal, "the search does not fit index %q", s.index.Desc.Name)
 	}
+	if s.op.Ranked {
+		return s, s.reuseScores()
+	}
 	return s, nil
 }
 
@@ -140,6 +143,9 @@ func (s *searcher) afterUnindexed(next rowSource) rowSource {
 func (s *searcher) nextHit(context.Context) (prefix []byte, v mvcc.Version, ok bool, err error) {
 	if s.taken == len(s.hits) {
 		return nil, v, false, nil
+	}
+	if s.score != nil && s.search.Ranking() == kind.Exact {
+		*s.score = value.NewFloat(value.Float8, -s.hits[s.taken].Rank)
 	}
 	s.taken++
 	return s.readRow(s.view.Row(s.hits[s.taken-1].Row))
