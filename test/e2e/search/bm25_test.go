@@ -76,6 +76,13 @@ func testScoresOfAllPlans(t *testing.T, n node) {
 	s.wantSameRanking("passages", "true")
 	s.wantSameRanking("passages", "id % 40 = 0")
 
+	// A plan for two equal parameters must not be used for different ones.
+	const repeated = `SELECT id FROM passages WHERE search(body, %s) > 0 ORDER BY search(body, %s) DESC, id LIMIT 3`
+	s.do(`PREPARE repeated (text, text) AS ` + fmt.Sprintf(repeated, "$1", "$2"))
+	for _, q := range [][2]any{{"'paxos'", "'paxos'"}, {"'paxos'", "'missing'"}, {"'log'", "'log'"}, {"'log'", "NULL"}} {
+		s.want(fmt.Sprintf(`EXECUTE repeated (%s, %s)`, q[:]...), s.do(fmt.Sprintf(repeated, q[:]...)))
+	}
+
 	// The statistics of uncommitted rows must not reach other sessions through the gateway's cache.
 	const newWord = `SELECT search(body, 'w7 w8 w9 w10') FROM passages WHERE id = 8`
 	s.do(`BEGIN`, `UPDATE passages SET body = 'w8 raft paxos' WHERE id % 2 = 1`, `DELETE FROM passages WHERE id % 100 = 2`)

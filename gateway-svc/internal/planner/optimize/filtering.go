@@ -282,13 +282,45 @@ func (lo *Lowerer) addSearchTerms(s *physical.Search, c *indexCond) error {
 
 // withoutOwnScore returns the scan without the conditions that require its first sort key, a score, to
 // be positive, and reports whether it had any. The rows that a ranking finds satisfy them.
-func withoutOwnScore(r *logical.Scan) (rest *logical.Scan, found bool) {
+func (lo *Lowerer) withoutOwnScore(r *logical.Scan) (rest *logical.Scan, found bool) {
+	key := r.Goal.Keys[0].X
+	if !isScore(key) {
+		return r, false
+	}
 	rest = new(*r)
 	rest.Conds = slices.Clone(r.Conds)
 	for i, c := range r.Conds {
-		if score := positiveScore(c); score != nil && logical.SameExpr(score, r.Goal.Keys[0].X) {
+		if score := positiveScore(c); score != nil && (logical.SameExpr(score, key) || lo.haveEqualQueries(score, key)) {
 			rest.Conds[i], found = &expr.Const{Value: value.NewBool(true), Typ: value.Of(value.Bool)}, true
 		}
 	}
 	return rest, found
+}
+
+// haveEqualQueries reports whether two scores of one text have different parameters with the same value
+// as their queries. Drivers with unnumbered placeholders repeat a value in that way. It adds a guard
+// for its result.
+func (lo *Lowerer) haveEqualQueries(a, b expr.Expr) bool {
+	var params [2]int
+	for i, score := range [...]expr.Expr{a, b} {
+		query := score.(*expr.Call).Args[1].(*expr.Call)
+		p, ok := StripRelabel(query.Args[1]).(*expr.Param)
+		if !ok {
+			return false
+		}
+		params[i] = p.Index
+	}
+	x, y := a.(*expr.Call), b.(*expr.Call)
+	if !logical.SameExpr(x.Args[0], y.Args[0]) || !logical.SameExpr(x.Args[1].(*expr.Call).Args[0], y.Args[1].(*expr.Call).Args[0]) {
+		return false
+	}
+	equalIn := func(vals []value.Value) bool { return vals[params[0]].Str() == vals[params[1]].Str() }
+	known := len(lo.opt.Params) > max(params[0], params[1])
+	equal := known && equalIn(lo.opt.Params)
+	if key, m := [3]any{params}, lo.opt.memo(); !m.guarded[key] {
+		m.guarded[key] = true
+		holds := func(vals []value.Value) bool { return known && equalIn(vals) == equal }
+		lo.Plan.Guards = append(lo.Plan.Guards, physical.Guard{Holds: holds, Exact: equal})
+	}
+	return equal
 }

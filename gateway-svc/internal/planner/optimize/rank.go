@@ -101,7 +101,7 @@ func (lo *Lowerer) rankedCost(r *logical.Scan, p *AccessPath) logical.Estimate {
 	alternative := *p
 	alternative.rank = nil
 	most := math.Inf(1)
-	if rest, onlyHits := withoutOwnScore(r); onlyHits {
+	if rest, onlyHits := lo.withoutOwnScore(r); onlyHits {
 		if p.search != nil { // Ranking the matches is always cheaper than reading all of them.
 			most = lo.pathCost(r, &alternative).Work - rowCost
 		}
@@ -132,7 +132,7 @@ func (lo *Lowerer) useRanking(o *OpenRead) error {
 			term.Args = append(term.Args, &expr.Call{Func: currentSetting, Typ: text, Args: []expr.Expr{&expr.Const{Value: value.NewText(name), Typ: text}}})
 		}
 	}
-	_, onlyHits := withoutOwnScore(o.scan)
+	_, onlyHits := lo.withoutOwnScore(o.scan)
 	o.Read.Search = &physical.Search{Index: rank.index, Terms: []physical.SearchTerm{term}, Ranked: true, OnlyHits: onlyHits}
 	lo.Plan.Guards = append(lo.Plan.Guards, rank.guards...)
 	return nil

@@ -289,7 +289,7 @@ const maxGuards = 16
 // each pair of t and about.
 func (lo *Lowerer) addGuard(t *term, about any, holds func([]value.Value) bool) {
 	key, m := [3]any{t.values()[0], t.array, about}, lo.opt.memo()
-	if m.guarded[key] || len(m.guarded) == maxGuards {
+	if m.guarded[key] || len(m.guarded) >= maxGuards {
 		return
 	}
 	if m.guarded[key] = true; lo.opt.Params == nil {
