@@ -132,9 +132,12 @@ func (t *topRows) searchWindow(from uint32) (next uint32) {
 		if len(proposers) == 0 {
 			break
 		}
-		if t.rarest != nil {
-			from = t.rarest[0].seek(from).row
-		} else {
+		switch {
+		case t.rarest != nil:
+			from = t.nextPromising(t.rarest[0], from, last)
+		case len(proposers) == 1:
+			from = t.nextPromising(proposers[0], from, last)
+		default:
 			from = firstRow(proposers, from)
 		}
 		if from > last {
@@ -143,6 +146,24 @@ func (t *topRows) searchWindow(from uint32) (next uint32) {
 		t.examine(from)
 	}
 	return last + 1
+}
+
+// nextPromising returns the next row of s that can be among the best, or a row after last. Every such row
+// must be in s. Most rows have a clause once, and are ruled out by their length alone.
+func (t *topRows) nextPromising(s *scorer, from, last uint32) uint32 {
+	if s.seek(from).row > last {
+		return noRow
+	}
+	top := t.byBound[len(t.byBound)-1]
+	others := (top.below+top.bound)*slack - s.bound
+	tooLong, entries := t.query.LengthLimit(s.clause.Weight*slack, t.threshold-others), s.entries
+	for i, e := range entries {
+		if e.row > last || e.count > 1 || t.lengths[e.row] < tooLong {
+			s.entries = entries[i:]
+			return e.row
+		}
+	}
+	return noRow
 }
 
 func firstRow(scorers []*scorer, from uint32) uint32 {
@@ -185,7 +206,8 @@ func (b *block) bestScore(q *bm25.Query, weight float64) (best float64) {
 // among the best.
 func (t *topRows) examine(row uint32) {
 	penalty, sum := t.query.LengthPenalty(t.lengths.of(row)), 0.0
-	for _, s := range slices.Backward(t.byBound) {
+	for i := len(t.byBound) - 1; i >= 0; i-- {
+		s := t.byBound[i]
 		if s.score = 0; s.bound > 0 {
 			if e := s.seek(row); e.row == row {
 				s.score = bm25.ClauseScore(s.clause.Weight, e.count, penalty)

@@ -33,6 +33,16 @@ func ClauseScore(weight float64, count uint32, penalty float64) float64 {
 	return float64(weight*(k1+1)*float64(count)) / (float64(count) + penalty)
 }
 
+// LengthLimit returns a length from which a text that has a clause once gets at most the given score
+// for it.
+func (q *Query) LengthLimit(weight, score float64) uint32 {
+	if score <= 0 {
+		return math.MaxUint32
+	}
+	length := (weight*(k1+1)/score - 1 - k1*(1-b)) * q.MeanLength / (k1 * b)
+	return uint32(min(max(math.Ceil(length), 0), math.MaxUint32))
+}
+
 // Token is one occurrence of a lexeme in a text.
 type Token struct {
 	Lexeme   string
