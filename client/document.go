@@ -18,7 +18,7 @@ type (
 
 // Do runs an operation. Get, Put, Patch and Delete are shorthands for the common ones.
 func (r requests) Do(ctx context.Context, op Operation) (Outcome, error) {
-	if (op.Op < protocol.Get || op.Op > protocol.List) && op.Op != protocol.Search {
+	if op.Op < protocol.Get || op.Op > protocol.Path || op.Op == protocol.Batch {
 		return Outcome{}, fmt.Errorf("nodedb: %#x is not a document operation", op.Op)
 	}
 	all, err := r.runOperations(ctx, op.Op, protocol.Request{Operation: op})

@@ -47,6 +47,10 @@ const (
 	Batch  Op = 0x36
 	Search Op = 0x37
 
+	// These operations search a property graph. Like those above, they may be part of a Batch.
+	Neighbors Op = 0x38
+	Path      Op = 0x39
+
 	// Ingest writes time-series points, outside any transaction.
 	Ingest Op = 0x40
 )

@@ -71,7 +71,7 @@ func (s *Setting) fields(c *codec) {
 // Operation reads or changes documents of a collection, rows of a table or entries of a
 // key-value collection, without SQL.
 type Operation struct {
-	// Op is an opcode from Get to List, or Search. Outside a batch, the frame's opcode is used instead.
+	// Op is an opcode from Get to Path, except Batch. Outside a batch, the frame's opcode is used instead.
 	Op Op
 	// If Schema is empty, the collection is looked up in the search path.
 	Schema, Collection string
@@ -88,6 +88,8 @@ type Operation struct {
 	Limit  int
 	// Search holds the arguments of Search, whose Limit defaults to 10.
 	Search *SearchQuery
+	// Graph holds the arguments of Neighbors and Path.
+	Graph *GraphQuery
 }
 
 func (o *Operation) fields(c *codec) {
@@ -101,4 +103,5 @@ func (o *Operation) fields(c *codec) {
 	c.stringField("cursor", &o.Cursor)
 	c.intField("limit", &o.Limit)
 	optionalField(c, "search", &o.Search)
+	optionalField(c, "graph", &o.Graph)
 }

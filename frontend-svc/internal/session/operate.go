@@ -62,6 +62,9 @@ func checkOperation(op *rpcclient.Operation) error {
 	if op.Search != nil && op.Verb != rpcclient.Search {
 		return dberr.New(dberr.InvalidParameterValue, "only the operation search takes a search query")
 	}
+	if op.Graph != nil && !op.Verb.Traverses() {
+		return dberr.New(dberr.InvalidParameterValue, "only the operations neighbors and path take a graph query")
+	}
 	return checkNames(op.Schema, op.Collection)
 }
 

@@ -45,6 +45,9 @@ func (a *Response) Batch(b *value.Batch) error {
 	if a.s.op.Verb == rpcclient.Search {
 		return a.addHits(b)
 	}
+	if a.s.op.Verb.Traverses() {
+		return a.addVertices(b)
+	}
 	var row []value.Value
 	keyEnv := &value.Env{ExtraFloatDigits: 1, Types: a.env.Types} // Keys are formatted independently of session settings.
 	for i := range b.N {

@@ -40,6 +40,7 @@ type Statement struct {
 	rest    *catalog.Column // column that holds the remaining fields of a schemaless document
 	doc     value.Node
 	limit   int
+	skipped int           // the neighbors that earlier pages have returned
 	key     []string      // values of the first parameters, which hold the key
 	args    []value.Node  // the remaining parameters
 	values  []value.Value // the first of args, for a search, which has no key
@@ -48,6 +49,9 @@ type Statement struct {
 
 // New returns the statement that executes op on c.
 func New(op *rpcclient.Operation, c *catalog.Collection) (*Statement, error) {
+	if op.Verb.Traverses() {
+		return newTraversal(op, c)
+	}
 	e := engines.Of(c)
 	if err := e.CheckUse(c, engine.DocumentOperation); err != nil {
 		return nil, err
@@ -150,10 +154,13 @@ func (s *Statement) Params(types []value.Type, env *value.Env) (params []value.V
 // keyPart parses one column of the key. If the document also has that field, the values must be
 // equal.
 func (s *Statement) keyPart(i int, t value.Type, env *value.Env) (value.Value, error) {
-	name := s.columns[s.keyAt[i]].Name
 	v, err := value.Parse(t, s.key[i], env)
-	if err != nil || !s.doc.Exists() || !s.doc.Field(name).Exists() {
+	if err != nil || !s.doc.Exists() {
 		return v, err
+	}
+	name := s.columns[s.keyAt[i]].Name
+	if !s.doc.Field(name).Exists() {
+		return v, nil
 	}
 	again, err := json.FromNode(s.doc.Field(name), t, env)
 	if err == nil && (again.IsNull() || !value.Equal(v, again)) {

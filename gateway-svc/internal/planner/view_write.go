@@ -119,7 +119,7 @@ func (b *binder) resolveWriteTarget(n *ast.Name, v verb) (*catalog.Collection, e
 
 // checkWriteTarget is checkWritable for a table, or for a view with an INSTEAD OF trigger.
 func (b *binder) checkWriteTarget(c *catalog.Collection) error {
-	if !c.IsView() {
+	if !c.IsView() || c.IsGraph() {
 		return b.checkWritable(c)
 	}
 	b.lockTable(c, lock.RowExclusive)

@@ -34,6 +34,8 @@ type Operation struct {
 	Points *series.Points
 	// Search holds the arguments of Search, which also uses Limit.
 	Search *SearchQuery
+	// Graph holds the arguments of Neighbors and Path.
+	Graph *GraphQuery
 }
 
 // MaxIngestBytes limits Points.Bytes in one operation, so that each shard's part fits one message.
@@ -49,12 +51,17 @@ const (
 	Insert      // inserts a row, whose key comes from the document or a default
 	Patch
 	Delete
-	List   // returns rows in key order
-	Ingest // points of a time series
-	Search // returns the rows that match a text or a vector best
+	List      // returns rows in key order
+	Ingest    // points of a time series
+	Search    // returns the rows that match a text or a vector best
+	Neighbors // returns the vertices of a property graph that are near one vertex
+	Path      // returns the vertices of a shortest path
 )
 
-var verbs = [...]string{Get: "get", Put: "put", Insert: "insert", Patch: "patch", Delete: "delete", List: "list", Ingest: "ingest", Search: "search"}
+var verbs = [...]string{
+	Get: "get", Put: "put", Insert: "insert", Patch: "patch", Delete: "delete", List: "list", Ingest: "ingest", Search: "search",
+	Neighbors: "neighbors", Path: "path",
+}
 
 // String returns the verb's name, or "" for an invalid verb.
 func (v Verb) String() string {
@@ -65,7 +72,9 @@ func (v Verb) String() string {
 }
 
 // Writes reports whether the operation may change a row.
-func (o *Operation) Writes() bool { return o.Verb != Get && o.Verb != List && o.Verb != Search }
+func (o *Operation) Writes() bool {
+	return o.Verb != Get && o.Verb != List && o.Verb != Search && !o.Verb.Traverses()
+}
 
 func packOperation(o *Operation) []byte {
 	if o == nil {
@@ -80,6 +89,9 @@ func packOperation(o *Operation) []byte {
 	}
 	if o.Verb == Search {
 		b = appendSearchQuery(b, o.Search)
+	}
+	if o.Verb.Traverses() {
+		b = appendGraphQuery(b, o.Graph)
 	}
 	return b
 }
@@ -101,6 +113,9 @@ func (f *fields) unpackOperation(p []byte) *Operation {
 	}
 	if o.Verb == Search {
 		o.Search = r.readSearchQuery()
+	}
+	if o.Verb.Traverses() {
+		o.Graph = r.readGraphQuery()
 	}
 	return keepFirstError(f, o, r.checkEnd())
 }

@@ -204,6 +204,11 @@ func samples() []sample {
 				Filter: `{"lang":"en"}`, Fields: []string{"id"},
 			},
 		}}},
+		{"gateway-request-path", &GatewayRequest{Session: session, SQL: "PATH roads", Operation: &Operation{
+			Verb: Path, Collection: "roads", Key: []string{"1"}, Graph: &GraphQuery{
+				Target: []string{"2"}, SourceTable: "towns", TargetTable: "ports", EdgeLabel: "road", Direction: "both", Weight: "km", Hops: 3,
+			},
+		}}},
 		{"gateway-request-own", &GatewayRequest{Session: session, SQL: "SELECT 1", Own: true}},
 		{"gateway-request-arguments", &GatewayRequest{Session: session, SQL: "SELECT $1", Arguments: "[1]"}},
 		{"gateway-request-kept", &GatewayRequest{Session: session, SQL: "TABLE pg_cursors", SessionObjects: &SessionObjects{

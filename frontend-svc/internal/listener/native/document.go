@@ -12,7 +12,7 @@ import (
 var verbs = map[protocol.Op]rpcclient.Verb{
 	protocol.Get: rpcclient.Get, protocol.Put: rpcclient.Put, protocol.Insert: rpcclient.Insert,
 	protocol.Patch: rpcclient.Patch, protocol.Delete: rpcclient.Delete, protocol.List: rpcclient.List,
-	protocol.Search: rpcclient.Search,
+	protocol.Search: rpcclient.Search, protocol.Neighbors: rpcclient.Neighbors, protocol.Path: rpcclient.Path,
 }
 
 func convertOperation(o *protocol.Operation) (rpcclient.Operation, error) {
@@ -23,6 +23,7 @@ func convertOperation(o *protocol.Operation) (rpcclient.Operation, error) {
 	return rpcclient.Operation{
 		Verb: verb, Schema: o.Schema, Collection: o.Collection, Key: o.Key, Document: o.Document,
 		IfMatch: o.IfMatch, IfAbsent: o.IfAbsent, Cursor: o.Cursor, Limit: o.Limit, Search: (*rpcclient.SearchQuery)(o.Search),
+		Graph: (*rpcclient.GraphQuery)(o.Graph),
 	}, nil
 }
 

@@ -22,6 +22,7 @@ type operation struct {
 	Cursor     string          `json:"cursor"`
 	Limit      int             `json:"limit"`
 	Search     *searchQuery    `json:"search"`
+	Graph      *traversal      `json:"graph"`
 }
 
 // key is a document key. In JSON it is a string, a number, a boolean, or an array of those.
@@ -61,8 +62,13 @@ func (o *operation) toRPCOperation() rpcclient.Operation {
 			op.Verb = verb
 		}
 	}
-	if o.Op == rpcclient.Search.String() {
-		op.Verb = rpcclient.Search
+	for verb := rpcclient.Search; verb <= rpcclient.Path; verb++ {
+		if o.Op == verb.String() {
+			op.Verb = verb
+		}
+	}
+	if o.Graph != nil {
+		o.Graph.addTo(&op)
 	}
 	if o.Search != nil {
 		o.Search.addTo(&op)
@@ -104,6 +110,8 @@ func (c *call) runBatch(b *batch, out *buffer) error {
 				out.writeComma().writeDocuments(&o)
 			} else if ops[i].Verb == rpcclient.Search {
 				out.writeComma().writeHits(ops[i].Search, &o)
+			} else if ops[i].Verb.Traverses() {
+				out.writeComma().writeVertices(&o)
 			} else if len(o.Documents) > 0 {
 				out.writeComma().writeDocument(&o.Documents[0])
 			}

@@ -15,7 +15,7 @@ const collectionsPath = "/v1/collections/"
 // counted maps each operation to the kind of statement that it counts as in the metrics.
 var counted = [...]string{
 	rpcclient.Get: "SELECT", rpcclient.List: "SELECT", rpcclient.Put: "INSERT", rpcclient.Insert: "INSERT",
-	rpcclient.Patch: "UPDATE", rpcclient.Delete: "DELETE", rpcclient.Search: "SELECT",
+	rpcclient.Patch: "UPDATE", rpcclient.Delete: "DELETE", rpcclient.Search: "SELECT", rpcclient.Neighbors: "SELECT", rpcclient.Path: "SELECT",
 }
 
 // documentHandler returns the handler for an operation on one document.

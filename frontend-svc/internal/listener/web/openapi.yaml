@@ -100,6 +100,7 @@ paths:
                         - {$ref: "#/components/schemas/Entry"}
                         - {$ref: "#/components/schemas/Page"}
                         - {$ref: "#/components/schemas/Hits"}
+                        - {$ref: "#/components/schemas/Vertices"}
         default: *problem
   /v1/ingest:
     post:
@@ -195,6 +196,26 @@ paths:
       requestBody: {required: true, content: {application/json: {schema: {$ref: "#/components/schemas/Search"}}}}
       responses:
         "200": {description: "The hits, best first", content: {application/json: {schema: {$ref: "#/components/schemas/Hits"}}}}
+        default: *problem
+  /v1/graphs/{name}/neighbors:
+    post:
+      operationId: neighbors
+      summary: List the vertices of a property graph that are near one vertex
+      parameters: &graph
+        - {name: name, in: path, required: true, description: The property graph, schema: {type: string}}
+        - {name: schema, in: query, description: Its schema. The default is the search path., schema: {type: string}}
+      requestBody: &traversal {required: true, content: {application/json: {schema: {$ref: "#/components/schemas/Traversal"}}}}
+      responses:
+        "200": {description: "The vertices, nearest first", content: {application/json: {schema: {$ref: "#/components/schemas/Vertices"}}}}
+        default: *problem
+  /v1/graphs/{name}/paths:
+    post:
+      operationId: path
+      summary: Find a shortest path between two vertices of a property graph
+      parameters: *graph
+      requestBody: *traversal
+      responses:
+        "200": {description: "The vertices of the path in order, or none", content: {application/json: {schema: {$ref: "#/components/schemas/Vertices"}}}}
         default: *problem
   /v1/ws:
     get:
@@ -310,7 +331,7 @@ components:
       type: object
       required: [op, collection]
       properties:
-        op: {enum: [get, put, insert, patch, delete, list, search]}
+        op: {enum: [get, put, insert, patch, delete, list, search, neighbors, path]}
         schema: {type: string}
         collection: {type: string}
         key: {type: [string, number, boolean, array], items: {type: [string, number, boolean]}}
@@ -320,6 +341,36 @@ components:
         cursor: {type: string}
         limit: *limit
         search: {$ref: "#/components/schemas/Search"}
+        graph: {$ref: "#/components/schemas/Traversal"}
+    Traversal:
+      type: object
+      required: [source]
+      properties:
+        source: &vertex {type: [string, number, boolean, array], items: {type: [string, number, boolean]}}
+        target: *vertex
+        source_table: {type: string, description: "The vertex table of the source, if there are several"}
+        target_table: {type: string, description: "The vertex table of the target, if there are several"}
+        edge_label: {type: string, description: The default is to follow all edges.}
+        direction: {enum: [out, in, both], default: out}
+        weight: {type: string, description: The edge property whose sum a path minimizes}
+        hops: {type: integer, minimum: 1, default: 1, description: The greatest distance of a neighbor}
+        cursor: {type: string}
+        limit: *limit
+    Vertices:
+      type: object
+      properties:
+        vertices:
+          type: array
+          items:
+            type: object
+            required: [vertex_table, vertex]
+            properties:
+              vertex_table: {type: string}
+              vertex: *vertex
+              distance: {type: integer, description: The number of edges to a neighbor}
+              step: {type: integer, description: "The position on a path, from 0"}
+              cost: {type: number, description: The weight of a path up to this vertex}
+        next: {type: string, description: "The cursor for the next page of neighbors, if there is one"}
     Search:
       type: object
       description: It needs a text, a vector or both. Several rankings are fused by reciprocal rank.

@@ -112,6 +112,8 @@ var routes = []route{
 		"PATCH": documentHandler(rpcclient.Patch), "DELETE": documentHandler(rpcclient.Delete),
 	}},
 	{"/v1/search/{name}", users, methods{"POST": (*call).serveSearch}},
+	{"/v1/graphs/{name}/neighbors", users, methods{"POST": graphHandler(rpcclient.Neighbors)}},
+	{"/v1/graphs/{name}/paths", users, methods{"POST": graphHandler(rpcclient.Path)}},
 	{"/v1/ws", users, methods{"GET": (*call).upgradeToWebSocket}},
 }
 
