@@ -211,20 +211,27 @@ func unprivilegedAttrs(dir string) (*syscall.SysProcAttr, error) {
 
 // runPsql runs statements on the server with psql.
 func (s *server) runPsql(sql ...string) error {
+	_, err := s.askPsql(sql...)
+	return err
+}
+
+// askPsql is like runPsql, and returns the rows that psql prints.
+func (s *server) askPsql(sql ...string) (string, error) {
 	psql, err := pgProgram("psql")
 	if err != nil {
-		return err
+		return "", err
 	}
-	args := append([]string{"-q", "-X", "-v", "ON_ERROR_STOP=1"}, s.args...)
+	args := append([]string{"-q", "-X", "-A", "-t", "-v", "ON_ERROR_STOP=1"}, s.args...)
 	for _, q := range sql {
 		args = append(args, "-c", q)
 	}
 	cmd := exec.Command(psql, append(args, s.db)...)
 	cmd.Env = append(os.Environ(), s.env...)
-	if out, err := cmd.CombinedOutput(); err != nil {
-		return fmt.Errorf("%s: psql: %w\n%s", s.name, err, out)
+	out, err := cmd.CombinedOutput()
+	if err != nil {
+		return "", fmt.Errorf("%s: psql: %w\n%s", s.name, err, out)
 	}
-	return nil
+	return string(out), nil
 }
 
 // runPgbench runs pgbench and returns its output.

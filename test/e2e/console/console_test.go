@@ -49,6 +49,7 @@ func TestConsole(t *testing.T) {
 	v.statements()
 	v.collections()
 	v.series()
+	v.graphs()
 	v.activity()
 	v.anotherUser()
 }

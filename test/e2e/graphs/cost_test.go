@@ -80,7 +80,7 @@ func TestLargeSearchesEndWithinMemory(t *testing.T) {
 	s := startWith(t, embedded.Config{Dir: t.TempDir(), QueryMemory: int64(edges) * 400}).sql(t)
 	createGraph(s, edges+1, fmt.Sprintf(`SELECT 1, generate_series(2, %d)`, edges+1))
 	for _, from := range []string{
-		`GRAPH_TABLE (social MATCH ANY (a WHERE a.id = 1)->+(b) COLUMNS (b.id))`, `GRAPH_TABLE (social MATCH TRAIL (a WHERE a.id = 2)-+(b) COLUMNS (b.id))`,
+		`GRAPH_TABLE (social MATCH ANY ACYCLIC (a WHERE a.id = 2)-+(b) COLUMNS (b.id))`, `GRAPH_TABLE (social MATCH TRAIL (a WHERE a.id = 2)-+(b) COLUMNS (b.id))`,
 		`neighbors('social', 2, 2, direction => 'both')`, `pagerank('social') WHERE vertex > 1`, `components('social') WHERE vertex > 1`, `communities('social') WHERE vertex > 1`,
 	} {
 		s.do(`SET work_mem = '1MB'`)

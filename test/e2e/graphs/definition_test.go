@@ -92,7 +92,7 @@ func TestAlterAndDependencies(t *testing.T) {
 	s.do(`ROLLBACK`, `DROP PROPERTY GRAPH other."My Graph" CASCADE`, graph, `CREATE VIEW near AS `+view)
 	s.want(printed, graph)
 	s.want(`TABLE near ORDER BY 1`, near)
-	s.want(`CHECK CATALOG`, "CHECK CATALOG")
+	s.want(`CHECK CATALOG`, "CHECK")
 }
 
 // shardsOf returns the shards that EXPLAIN names for a query.

@@ -34,9 +34,10 @@ func start(t *testing.T) node {
 	return startWith(t, embedded.Config{Dir: t.TempDir()})
 }
 
-// startWith starts a database with the given limits.
+// startWith starts a database with the given limits, and lets the test run in parallel with the others.
 func startWith(t *testing.T, cfg embedded.Config) node {
 	t.Helper()
+	t.Parallel()
 	cfg.Password, cfg.Shards, cfg.Metrics = password, 3, "127.0.0.1:0"
 	db, err := embedded.Start(cfg)
 	if err != nil {

@@ -55,6 +55,7 @@ const matrixObjects = `
 	INSERT INTO kv VALUES ('1', 'open'), ('2', 'secret');
 	INSERT INTO ts (v) VALUES ('open'), ('secret');
 	CREATE VIEW invoked WITH (security_invoker) AS SELECT * FROM t;
+	CREATE PROPERTY GRAPH g VERTEX TABLES (t) EDGE TABLES (t AS loops SOURCE KEY (id) REFERENCES t DESTINATION KEY (id) REFERENCES t);
 	CREATE VIEW shown AS SELECT id FROM t;
 	CREATE MATERIALIZED VIEW kept AS SELECT id FROM t;
 	GRANT ALL ON ALL TABLES IN SCHEMA m TO m_granted, m_policy, m_denied;
@@ -91,6 +92,7 @@ var statements = map[string]map[string]privilegeLevel{
 		"TABLE m.shown": granted, "TABLE m.kept": granted, "!SELECT * FROM m.t AS OF SYSTEM TIME '-1 ms'": granted,
 		"TABLE m.s": granted, "SELECT nextval('m.' || 's')": granted, "SELECT setval('m.s', 1)": granted,
 		"WITH gone AS (DELETE FROM m.t RETURNING v) TABLE gone": granted, "SELECT * INTO m.made FROM m.t": owner,
+		"SELECT * FROM GRAPH_TABLE (m.g MATCH ANY ()->+(b) COLUMNS (b.v))": granted, "SELECT * FROM pagerank('m.g')": granted,
 		"TABLE m.ts": granted, "SELECT max(v) FROM m.ts": granted, "SELECT DISTINCT v FROM m.ts": granted, "TABLE nodedb_series_columns": anybody,
 	},
 	"Insert": {
@@ -143,6 +145,8 @@ var statements = map[string]map[string]privilegeLevel{
 	"CreateTableAs":   {"CREATE TEMP TABLE made AS TABLE m.t; TABLE made": granted, "CREATE MATERIALIZED VIEW m.made AS SELECT 1": owner},
 	"CreateView":      {"CREATE VIEW m.made AS SELECT 1": owner, "CREATE TEMP VIEW made AS TABLE m.t; TABLE made": granted},
 	"Reindex":         {"REINDEX TABLE m.t": owner},
+	"CreateGraph": {"CREATE PROPERTY GRAPH m.made VERTEX TABLES (m.t)": owner, "CREATE TEMP PROPERTY GRAPH made VERTEX TABLES (m.t); SELECT * FROM GRAPH_TABLE (made MATCH (a) COLUMNS (a.v))": granted},
+	"AlterGraph": {"ALTER PROPERTY GRAPH m.g DROP EDGE TABLES (loops)": owner},
 	"CreateIndex":     {"CREATE INDEX ON m.plain (id)": owner},
 	"CreateSequence":  {"CREATE SEQUENCE m.made": owner},
 	"AlterSequence":   {"ALTER SEQUENCE m.s RESTART": owner},
@@ -231,7 +235,7 @@ func TestMatrixIsComplete(t *testing.T) {
 		}
 	}
 	for _, verb := range verbs() {
-		if !slices.ContainsFunc(slices.Concat(requests, ingestions, searches), func(r request) bool { return r.verb == verb }) {
+		if !slices.ContainsFunc(slices.Concat(requests, ingestions, traversals, searches), func(r request) bool { return r.verb == verb }) {
 			t.Errorf("verb %s has no row", verb)
 		}
 	}

@@ -4,6 +4,7 @@ import {get, post, request} from './api.js';
 import {cluster} from './cluster.js';
 import {collections} from './collections.js';
 import {fill, h} from './dom.js';
+import {graphs} from './graphs.js';
 import {series} from './series.js';
 import {forget, sql} from './sql.js';
 import {brand, button, icon, note, toast} from './widgets.js';
@@ -16,6 +17,7 @@ const pages = [
   {name: 'collections', title: 'Collections', draw: collections},
   {name: 'activity', title: 'Activity', draw: activity},
   {name: 'series', title: 'Time series', draw: series},
+  {name: 'graphs', title: 'Graphs', draw: graphs},
 ];
 
 const app = document.getElementById('app'), root = document.documentElement;

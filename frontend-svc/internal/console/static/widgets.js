@@ -8,6 +8,7 @@ const icons = {
   collections: 'M4 5h16v14H4zM4 10h16M10 10v9',
   activity: 'M3 12h4l3-7 4 14 3-7h4',
   series: 'M4 4v16h16M8 15l4-5 3 3 5-7',
+  graphs: 'M4 7a2 2 0 1 0 4 0a2 2 0 1 0-4 0M16 6a2 2 0 1 0 4 0a2 2 0 1 0-4 0M11 18a2 2 0 1 0 4 0a2 2 0 1 0-4 0M8 7l8-1M7 9l5 7M17.3 8l-3.6 8',
   theme: 'M19 14.5A8 8 0 1 1 9.5 5a7 7 0 0 0 9.5 9.5z',
   out: 'M10 5H5v14h5M15 8l4 4-4 4M19 12H9',
 };
