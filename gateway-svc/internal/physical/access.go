@@ -38,6 +38,9 @@ type Access struct {
 	// Partition holds the values of the partition columns, if the query constrains all of them. Only
 	// the vshards of those values are read.
 	Partition []Part
+	// PartitionAt holds the position in Parts of each partition column, if the access has one range and
+	// that range fixes them all. Each span then lies in one vshard.
+	PartitionAt []int
 }
 
 // Range selects a set of primary keys or index entries.
@@ -276,8 +279,9 @@ const maxSpanBytes = 1 << 20
 
 // spans returns the key ranges to read, sorted and disjoint. The result is empty if no row can
 // match. If there are too many ranges, it returns a single unbounded span and false. That is
-// correct because value lists also remain in the filter.
-func (a *Access) spans(x *Execution) (all []plan.Span, ok bool, err error) {
+// correct because value lists also remain in the filter. If c is not nil, the spans get their homes
+// in that collection.
+func (a *Access) spans(x *Execution, c *catalog.Collection) (all []plan.Span, ok bool, err error) {
 	if len(a.Parts) == 0 && !a.Bounded {
 		return []plan.Span{{}}, true, nil
 	}
@@ -291,6 +295,9 @@ func (a *Access) spans(x *Execution) (all []plan.Span, ok bool, err error) {
 			return
 		}
 		if s, none := k.Span(a.Index, r); !none {
+			if c != nil && a.PartitionAt != nil {
+				s.Home = 1 + a.vshardOfRange(c, r)
+			}
 			all, size = append(all, s), size+len(s.Lower)+len(s.Upper)
 		}
 	}
@@ -302,6 +309,14 @@ func (a *Access) spans(x *Execution) (all []plan.Span, ok bool, err error) {
 		return []plan.Span{{}}, false, err
 	}
 	return MergeSpans(all), true, nil
+}
+
+func (a *Access) vshardOfRange(c *catalog.Collection, r *kind.Range) uint16 {
+	key := make([]byte, 0, 64)
+	for _, at := range a.PartitionAt {
+		key = value.AppendKey(key, r.Equal[at], false, false)
+	}
+	return catalog.VShard(c.PlacementID(), key)
 }
 
 // forEachRange calls f with the index range for each combination of the values of r.Parts. It returns false

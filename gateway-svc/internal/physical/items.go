@@ -36,7 +36,7 @@ func (a *Access) resolve(x *Execution) (acc plan.Access, none bool, err error) {
 	if a.Items != nil {
 		return a.resolveItems(x)
 	}
-	spans, _, err := a.spans(x)
+	spans, _, err := a.spans(x, nil)
 	if acc.Index = a.indexID(); len(spans) == 1 {
 		acc.Span = spans[0]
 	} else {

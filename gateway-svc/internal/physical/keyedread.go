@@ -18,9 +18,11 @@ type KeyedRead struct {
 	Most float64
 }
 
-// OpenKeys starts a read that returns at least the rows with the given keys. Probed must not be nil.
+// OpenKeys starts a read that returns at least the rows with the given keys, all of which the caller
+// must be prepared to keep. Probed must not be nil.
 func (r *KeyedRead) OpenKeys(ctx context.Context, x *Execution, keys [][]value.Value) (exec.Operator, error) {
-	x.slots[r.Slot] = keys
+	x.slots[r.Slot], x.keepsRows = keys, true
+	defer func() { x.keepsRows = false }()
 	return x.Open(ctx, r.Probed)
 }
 

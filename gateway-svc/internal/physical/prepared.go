@@ -221,11 +221,13 @@ type Execution struct {
 	inputRow int // the position in the last batch of Input of the row that a rowWriter is writing
 	// params holds the parameters that are sent with requests. If long is set, large parameters are
 	// omitted from it, and are instead substituted into the expressions that refer to them.
-	params  []value.Value
-	long    bool
-	actuals map[Node]*actual // nil unless EXPLAIN ANALYZE runs the plan
-	changed *changed         // nil unless the statement has Parts
-	*shared                  // nil for a plan without slots, subplans and CTEs
+	params []value.Value
+	long   bool
+	// keepsRows is set while a KeyedRead opens its lookup. See Request.Kept.
+	keepsRows bool
+	actuals   map[Node]*actual // nil unless EXPLAIN ANALYZE runs the plan
+	changed   *changed         // nil unless the statement has Parts
+	*shared                    // nil for a plan without slots, subplans and CTEs
 }
 
 // shared holds the state that several nodes of an execution share.

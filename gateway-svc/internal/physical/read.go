@@ -71,7 +71,7 @@ func (r *Read) Open(ctx context.Context, x *Execution) (exec.Operator, error) {
 		}
 		return r.OpenKeys(ctx, x, keys)
 	}
-	req := &Request{Params: x.params, Many: r.Many && r.Limit == nil && r.Top == nil}
+	req := &Request{Params: x.params, Many: r.Many && r.Limit == nil && r.Top == nil, Kept: x.keepsRows}
 	var src plan.Source
 	none, err := r.prepareSource(x, &src)
 	if err != nil {
@@ -104,7 +104,7 @@ func (r *Read) scanOp(x *Execution, src plan.Source) (plan.Op, error) {
 	if a.Items != nil {
 		return a.itemsOp(x, src)
 	}
-	spans, apart, err := a.spans(x)
+	spans, apart, err := a.spans(x, r.Coll)
 	if err != nil || len(spans) == 0 {
 		return nil, err
 	}
@@ -153,6 +153,7 @@ func (r *Read) OpenKeys(ctx context.Context, x *Execution, keys []plan.Key) (exe
 		return r.emptyOperator(), err
 	}
 	both.get.Keys, both.Op, both.Params = keys, &both.get, x.params
+	both.Kept = x.keepsRows
 	return r.Start(ctx, x, &both.Request)
 }
 

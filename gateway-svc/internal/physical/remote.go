@@ -54,6 +54,9 @@ type Request struct {
 	VShards []uint16
 	// Many is set if a read is expected to return more than wire.SmallRows rows.
 	Many bool
+	// Kept is set if the caller keeps all rows of a lookup in memory. Streaming then saves nothing, so a
+	// larger read is still sent once per node.
+	Kept bool
 }
 
 // Count is the number of requests that a plan makes: none, at most one, or many.

@@ -21,8 +21,12 @@ import (
 func (x *Stmt) trySmallRead(ctx context.Context, parts []router.Part, ts uint64, r *physical.Request) []exec.Batches {
 	// A timestamp that the client chose must be checked before leadership is confirmed, so it rules
 	// out a small read.
-	if x.s.AsOf != 0 || r.Many || !maybeSmall(r.Op, parts) {
+	if x.s.AsOf != 0 || r.Many || !(maybeSmall(r.Op, parts) || r.Kept && fitsOneRequest(r.Op, parts)) {
 		return nil
+	}
+	maxBytes := exec.BatchBytes
+	if r.Kept {
+		maxBytes = maxKeptBytes
 	}
 	groups := x.t.c.router.ByNode(parts)
 	answers := make([]exec.Batches, len(groups))
@@ -31,7 +35,7 @@ func (x *Stmt) trySmallRead(ctx context.Context, parts []router.Part, ts uint64,
 		req, bytes := x.newRequest(r.Params), 0
 		req.Op, req.ReadTS = r.Op, ts
 		err := x.t.c.router.TryTogether(ctx, groups[i], req, x.readDescriptor, func(b *value.Batch) error {
-			if bytes += b.Bytes(); bytes > exec.BatchBytes {
+			if bytes += b.Bytes(); bytes > maxBytes {
 				return errWide
 			}
 			answers[i].List = append(answers[i].List, new(*b))
@@ -77,6 +81,16 @@ var errWide = dberr.New(dberr.Spreads, "the rows are too wide for a small read")
 
 // smallSpans limits the spans of a small read. Each span is assumed to contain a few rows.
 const smallSpans = wire.SmallRows / 4
+
+// maxKeptBytes limits the response of one node to a read whose caller keeps all rows.
+const maxKeptBytes = 2 << 20
+
+// fitsOneRequest reports whether a lookup has few enough keys or spans for one request per node.
+func fitsOneRequest(op plan.Op, parts []router.Part) bool {
+	a := op.About()
+	n := len(a.Keys) + len(a.Access.Spans)
+	return a.Class == plan.Reads && a.Source != nil && 0 < n && n <= wire.MaxTogetherKeys && len(parts) > 0 && len(router.ByShard(parts)) == len(parts)
+}
 
 // maybeSmall reports whether keys, spans or a limit bound the rows that a read visits.
 func maybeSmall(op plan.Op, parts []router.Part) bool {

@@ -36,12 +36,12 @@ var documentOps = map[plan.Kind]opForm{
 	plan.KindExpand: newOpForm(func(op *plan.Expand) expandForm {
 		return expandForm{
 			Source: appendSource(nil, &op.Source), Index: uint32(op.Index), Spans: packList(op.Spans, appendSpan), Reverse: op.Reverse, Top: op.Top,
-			Groups: packGroups(op.Groups),
+			Groups: packGroups(op.Groups), Homes: packHomes(op.Spans),
 		}
 	}, func(w *expandForm) (*plan.Expand, error) {
 		var f fields
 		return &plan.Expand{
-			Source: f.unpackSource(w.Source), Index: catalog.ID(w.Index), Spans: f.unpackSpans(w.Spans), Reverse: w.Reverse, Top: w.Top,
+			Source: f.unpackSource(w.Source), Index: catalog.ID(w.Index), Spans: f.unpackHomes(w.Homes, f.unpackSpans(w.Spans)), Reverse: w.Reverse, Top: w.Top,
 			Groups: f.unpackGroups(w.Groups),
 		}, f.err
 	}),
@@ -205,6 +205,7 @@ type expandForm struct {
 	Reverse bool
 	Top     int64
 	Groups  []byte
+	Homes   []byte
 }
 
 func packGroups(groups [][]uint32) []byte {

@@ -33,7 +33,7 @@ type ExecuteRequest struct {
 	// Together makes the request a small read over several shards, including Shard, as if they were
 	// one. Ordering, limits and aggregates apply to the combined result, and keys of other shards
 	// are ignored. Reading more than one shard requires ReadTS. The read fails if any shard fails,
-	// and fails with Spreads after SmallRows rows.
+	// and fails with Spreads after TogetherRows rows.
 	Together []ReadPart
 	// Session identifies the statement's session (SessionID.Short). While the statement waits for a
 	// row, the sessions that want its table and advisory locks indirectly wait for that row too.
@@ -57,9 +57,14 @@ type ReadPart struct {
 const (
 	// MaxTogether is how many shards one request may read.
 	MaxTogether = 64
-	// SmallRows is the maximum number of rows that a small read may examine.
+	// SmallRows is the number of rows that any small read may examine.
 	SmallRows = 512
+	// MaxTogetherKeys is how many keys or spans a small read should have at most.
+	MaxTogetherKeys = 4096
 )
+
+// TogetherRows returns the number of rows that a small read with the given number of keys or spans may examine.
+func TogetherRows(keys int) int { return max(SmallRows, 32*min(keys, MaxTogetherKeys)) }
 
 // MaxTimeoutMS is the longest lifetime of a request. It is far shorter than the retention of
 // transaction records.

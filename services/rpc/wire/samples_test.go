@@ -99,6 +99,7 @@ func samples() []sample {
 		{"op-await-shadow", request(&plan.AwaitShadow{Table: table, Index: 16400})},
 		{"op-report-shadows", request(&plan.ReportShadows{})},
 		{"op-search-counts", request(&plan.SearchCounts{Source: plain, Index: 16400, Terms: []plan.SearchTerm{{Operator: 2}}})},
+		{"op-expand-homes", request(&plan.Expand{Source: plain, Spans: []plan.Span{{Lower: []byte{1}, Upper: []byte{2}, Home: 1024}}})},
 		{"op-expand-items", request(&plan.Expand{Source: plain, Index: 16400, Spans: []plan.Span{span}, Groups: [][]uint32{{0}}})},
 		{"op-bulk-update-items", request(&plan.BulkUpdate{Update: update, Access: plan.Access{Index: 16400, Spans: []plan.Span{span}, Groups: [][]uint32{{0}}}})},
 		{"op-bulk-delete-items", request(&plan.BulkDelete{Source: plain, Access: plan.Access{Index: 16400, Spans: []plan.Span{span}, Groups: [][]uint32{{0}}}})},

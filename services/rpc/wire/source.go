@@ -177,6 +177,23 @@ func (f *fields) unpackSpans(p []byte) []plan.Span {
 	return keepFirstError(f, ss, err)
 }
 
+// packHomes encodes the Home of each span, or nothing if the first span has none.
+func packHomes(spans []plan.Span) (b []byte) {
+	for i := 0; i < len(spans) && spans[0].Home != 0; i++ {
+		b = binary.AppendUvarint(b, uint64(spans[i].Home))
+	}
+	return b
+}
+
+// unpackHomes sets the Home of each span, and returns the spans.
+func (f *fields) unpackHomes(p []byte, spans []plan.Span) []plan.Span {
+	r := &reader{bytereader.New(p)}
+	for i := 0; i < len(spans) && len(p) > 0; i++ {
+		spans[i].Home = uint16(r.UpTo(catalog.VShards))
+	}
+	return keepFirstError(f, spans, r.checkEnd())
+}
+
 func appendKey(dst []byte, k plan.Key) []byte {
 	return appendBytes(binary.AppendUvarint(dst, uint64(k.VShard)), k.Key)
 }

@@ -148,4 +148,9 @@ type Aggregate struct {
 
 // Span is the range of encoded keys [Lower, Upper). An empty Upper means that there is no upper
 // bound.
-type Span struct{ Lower, Upper []byte }
+type Span struct {
+	Lower, Upper []byte
+	// Home is 1 plus the vshard of all rows in the span, or 0 if they may be in any vshard. It lets the
+	// other shards skip the span, and is sent only with Expand.
+	Home uint16
+}

@@ -98,6 +98,12 @@ type cursor struct {
 	shard *Shard
 }
 
+// isElsewhere reports whether all rows of a part are known to be in another shard. It is false if the
+// caller has not set the vshards of the cursor's shard.
+func (c cursor) isElsewhere(part plan.Span) bool {
+	return part.Home != 0 && c.shard.Last != 0 && (part.Home-1 < c.shard.First || part.Home-1 > c.shard.Last)
+}
+
 // NewWalker opens a walk over at least one shard. It must be closed before their views.
 func NewWalker(coll catalog.ID, shards ...Shard) (*Walker, error) {
 	n := len(shards)
@@ -174,6 +180,9 @@ func (w *Walker) beginNextPart() error {
 	w.begun, w.counted = w.begun+1, 0
 	for _, c := range w.cursors {
 		if len(parts) > 1 {
+			if c.isElsewhere(parts[i]) {
+				continue
+			}
 			w.setCursorBounds(c, parts[i])
 		}
 		w.heads = slices.Insert(w.heads, 0, c)

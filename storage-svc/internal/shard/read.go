@@ -49,7 +49,8 @@ func (rd *reads) read(ctx context.Context, req *wire.ExecuteRequest, sink func(*
 	}
 	small := 0
 	if len(req.Together) > 0 {
-		small = wire.SmallRows
+		a := req.Op.About()
+		small = wire.TogetherRows(len(a.Keys) + len(a.Access.Spans))
 	}
 	seen := make([]engine.Shard, max(1, len(together)))
 	defer func() {
@@ -65,6 +66,9 @@ func (rd *reads) read(ctx context.Context, req *wire.ExecuteRequest, sink func(*
 		sc := scopeOf(req.Op, s.id)
 		sc.query = true
 		seen[0] = engine.Shard{ID: s.id, Span: sc.span, Last: catalog.VShards - 1}
+		if len(sc.span.Parts) > 0 { // The walk then skips the parts whose rows are in other shards.
+			seen[0].First, seen[0].Last = s.opts.First, s.opts.Last
+		}
 		seen[0].View, err = rd.view(ctx, req, table, sc)
 	}
 	if err != nil {

@@ -29,6 +29,7 @@ func (x *statement) restoreCollection(ctx context.Context, o *backup.Object, rol
 	if o.Complete {
 		return x.completeCollection(ctx, c)
 	}
+	c.KeepPlacement()
 	c.OwnedBy, c.ForeignKeys, c.Policies, c.Triggers, c.Referenced, c.Closed = nil, nil, nil, nil, false, false
 	if c.Retention != nil { // An active policy would delete the restored rows of an old backup.
 		paused := *c.Retention

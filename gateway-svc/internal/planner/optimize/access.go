@@ -1,6 +1,8 @@
 package optimize
 
 import (
+	"slices"
+
 	"nodedb.internal/gateway-svc/internal/physical"
 	"nodedb.internal/gateway-svc/internal/planner/logical"
 	"nodedb.internal/services/schema/catalog"
@@ -36,6 +38,12 @@ func (lo *Lowerer) ChooseAccess(r *logical.Scan) (a physical.Access, p *AccessPa
 			return a, nil, err
 		}
 		a.Partition = append(a.Partition, part)
+		if len(p.ranges) == 1 {
+			a.PartitionAt = append(a.PartitionAt, slices.Index(p.ranges[0].parts, t))
+		}
+	}
+	if slices.Contains(a.PartitionAt, -1) {
+		a.PartitionAt = nil
 	}
 	return a, p, nil
 }
