@@ -99,17 +99,18 @@ func locateInBody(err error, routine *catalog.Routine, statement, body string) e
 		return err
 	}
 	located := *e
-	switch at := strings.Index(statement, body); {
-	case e.Position == 0 && routine.Language == catalog.SQL:
-		located.Context = `SQL function "` + routine.Name + `"`
-	case e.Position == 0:
-		located.Context = `compilation of PL/pgSQL function "` + routine.Name + `"`
-	case at >= 0:
+	if at := strings.Index(statement, body); at >= 0 && e.Position > 0 {
 		located.Position += utf8.RuneCountInString(statement[:at])
-	case len(body) <= interp.MaxContext:
-		located.Query, located.QueryPosition, located.Position = body, e.Position, 0
-	default:
-		located.Position = 0
+		return &located
+	}
+	if routine.Language == catalog.SQL {
+		located.Context = `SQL function "` + routine.Name + `"`
+	} else if e.Position > 0 {
+		before := string([]rune(body)[:min(e.Position-1, utf8.RuneCountInString(body))])
+		located.Context = syntax.CompilationContext(routine.Name, strings.Count(before, "\n")+1)
+	}
+	if located.Position = 0; e.Position > 0 && len(body) <= interp.MaxContext {
+		located.Query, located.QueryPosition = body, e.Position
 	}
 	return &located
 }

@@ -79,6 +79,10 @@ func samples() []sample {
 			Idempotency: Idempotency{Session: [16]byte{7}, Sequence: 99},
 			Request:     1234, Trace: [16]byte{8}, LockTimeoutMS: 50,
 		}},
+		{"execute-request-definer", &ExecuteRequest{
+			Shard: 1, Op: &plan.Scan{Source: plain}, Txn: Txn{ID: txn, Statement: 2, Frozen: true}, By: Principal{User: "ada", Definer: 1<<28 + 16400},
+		}},
+		{"part-notices", &Part{Kind: PartNotices, Notices: []Notice{{Severity: "NOTICE", SQLState: "00000", Message: "m", Context: "SQL function \"f\""}}}},
 		{"execute-reply", &ExecuteReply{
 			Affected: 3, CommitTS: 1 << 52, Outcome: UnknownOutcome, MinCommit: 12, PreparedVShards: []uint16{1, 1023},
 			Applied: 88, Term: 5, VShards: []uint16{0, 9},

@@ -1,6 +1,11 @@
 package value
 
-import "nodedb.internal/services/base/dberr"
+import (
+	"encoding/binary"
+	"math"
+
+	"nodedb.internal/services/base/dberr"
+)
 
 // flatIndex returns the row-major index of the subscripts. ok is false if they are out of bounds or
 // their number differs from the number of dimensions.
@@ -90,6 +95,9 @@ func ArrayAssign(v Value, elem Type, subs []int32, x Value) (Value, error) {
 	if len(subs) != a.ndim {
 		return Value{}, dberr.New(dberr.ArraySubscriptError, "wrong number of array subscripts")
 	}
+	if out, ok := assignInPackedForm(v, subs, x); ok {
+		return out, nil
+	}
 	elems := ArrayElems(v, make([]Value, 0, a.n+1))
 	if i, ok := a.flatIndex(subs); ok {
 		elems[i] = x
@@ -114,6 +122,35 @@ func ArrayAssign(v Value, elem Type, subs []int32, x Value) (Value, error) {
 		elems = append(elems, gap...)
 	}
 	return NewArrayDims(Of(a.elem), elems, []Dim{{Len: int32(len(elems)), Lower: dim.Lower}})
+}
+
+// assignInPackedForm is ArrayAssign for what loops usually do, by copying bytes instead of decoding
+// every element. It appends to a list without NULLs, or replaces an element of a fixed size. It returns
+// false for any other assignment.
+func assignInPackedForm(v Value, subs []int32, x Value) (Value, bool) {
+	const header = 10 // of an array with one dimension
+	a := viewArray(v)
+	if a.ndim != 1 || v.s[0]&arrayNulls != 0 || x.IsNull() || a.n >= maxArrayLen || subs[0] == math.MaxInt32 {
+		return Value{}, false
+	}
+	var b []byte
+	switch at := int64(subs[0]) - int64(a.dim(0).Lower); {
+	case a.elem.IsFixed() && 0 <= at && at < int64(a.n):
+		b = []byte(v.s)
+		appendFixed(b[:header+int(at)*elemWidth(a.elem)], a.elem, x.n)
+		return Value{kind: Array, elem: a.elem, s: aliasString(b)}, true
+	case at != int64(a.n):
+		return Value{}, false
+	case a.elem.IsFixed():
+		b = appendFixed(append(make([]byte, 0, len(v.s)+8), v.s...), a.elem, x.n)
+	default:
+		cells := header + 4*a.n
+		b = append(make([]byte, 0, len(v.s)+4+cellSize(x)), v.s[:cells]...)
+		b = binary.BigEndian.AppendUint32(b, uint32(len(v.s)-cells+cellSize(x)))
+		b = appendCell(append(b, v.s[cells:]...), x)
+	}
+	binary.BigEndian.PutUint32(b[2:], uint32(a.n+1))
+	return Value{kind: Array, elem: a.elem, s: aliasString(b)}, true
 }
 
 // ArrayConcat implements a || b for two arrays. Arrays with the same number of dimensions are
@@ -169,6 +206,11 @@ func arrayPush(a, elem Value, t Type, front bool) (Value, error) {
 	v := viewArray(a)
 	if v.ndim != 1 {
 		return Value{}, dberr.New(dberr.DataException, "argument must be empty or one-dimensional array")
+	}
+	if end := int64(v.dim(0).Lower) + int64(v.n); !front && end < math.MaxInt32 {
+		if out, ok := assignInPackedForm(a, []int32{int32(end)}, elem); ok {
+			return out, nil
+		}
 	}
 	elems := make([]Value, 0, v.n+1)
 	if front {

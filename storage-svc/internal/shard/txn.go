@@ -35,7 +35,7 @@ type txn struct {
 	pastAt uint32
 	// tables holds the oldest schema version of each collection that a statement has used.
 	tables map[catalog.ID]uint32
-	// order lists the written prefixes in the order of their first write. It still includes prefixes
+	// order lists the written prefixes in the order of their first write. It may include prefixes
 	// that a rollback has removed from the write buffer.
 	order       [][]byte
 	unversioned map[catalog.ID]bool // the unversioned collections that it has used
@@ -152,19 +152,21 @@ func (tx *txn) rollBackFrom(e *eval, from uint32) error {
 		tx.buffer.Put(tx.older[n-1].prefix, tx.older[n-1].old)
 	}
 	tx.older, tx.past = tx.older[:n], nil
-	for _, p := range tx.order {
-		if v, ok := tx.buffer.Get(p); ok && mvcc.Statement(v.TS) >= from {
-			tx.buffer.Delete(p)
+	// The prefixes that these statements wrote first are at the end of the list. A loop that catches
+	// errors rolls back often, so the cost must not grow with the size of the transaction.
+	for n = len(tx.order); n > 0; n-- {
+		if v, ok := tx.buffer.Get(tx.order[n-1]); ok && mvcc.Statement(v.TS) < from {
+			break
+		} else if ok {
+			tx.buffer.Delete(tx.order[n-1])
 		}
 	}
+	tx.order = tx.order[:n]
 	tx.area.rollBackFrom(from)
 	tx.Statements = from - 1
 	tx.fresh = slices.Collect(maps.Keys(tx.touched)) // The gateway may have missed earlier responses.
-	for _, l := range slices.Clone(tx.Locks()) {
+	for _, l := range tx.LocksSince(from) {
 		h := l.Holder(&tx.Owner)
-		if h.LastStatement() < from {
-			continue
-		}
 		key := []byte(l.Key())
 		if h.FirstStatement() >= from && tx.area != nil {
 			// An earlier lock on the row may have been shed when the row was spilled.

@@ -176,6 +176,10 @@ func (f *frame) outputs() (value.Value, error) {
 	return f.buildRow(fields, values, f.in.Result)
 }
 
+const recordMismatch = "returned record type does not match expected record type"
+
+var errNotComposite = dberr.New(dberr.DatatypeMismatch, "cannot return non-composite value from function returning composite type")
+
 func (f *frame) runReturn(s *syntax.Return) error {
 	if s.Value == nil {
 		return nil
@@ -184,18 +188,16 @@ func (f *frame) runReturn(s *syntax.Return) error {
 	if err != nil {
 		return err
 	}
-	at := f.at
+	if f.in.Result.IsRow() && !t.IsRow() && !v.IsNull() {
+		return errNotComposite
+	}
+	at, mismatch := f.at, recordMismatch
 	f.at, f.during = nil, "while casting return value to function's return type"
-	mismatch := "returned record type does not match expected record type"
 	if trigger := f.Trigger; trigger != nil {
-		if (trigger.When == "AFTER" || trigger.Level != "ROW") && (t.IsRow() || v.IsNull()) {
+		if trigger.When == "AFTER" || trigger.Level != "ROW" {
 			v = value.Value{}
 		}
 		f.during, mismatch = "during function exit", "returned row structure does not match the structure of the triggering table"
-	}
-	if f.in.Result.IsRow() && !t.IsRow() && !v.IsNull() {
-		f.at, f.during = at, ""
-		return dberr.New(dberr.DatatypeMismatch, "cannot return non-composite value from function returning composite type")
 	}
 	if f.result, err = f.convertResult(v, t, mismatch); err != nil {
 		err = f.trace(err)
@@ -227,22 +229,32 @@ func (f *frame) addToSet(v value.Value) error {
 
 func (f *frame) runReturnNext(s *syntax.ReturnNext) (err error) {
 	var v value.Value
-	var t *Type
 	if s.Value == nil {
 		v, err = f.outputs()
-	} else if v, t, err = f.eval(s.Value); err != nil {
-		return err
-	} else if f.in.Result.IsRow() && !t.IsRow() && !v.IsNull() {
-		return dberr.New(dberr.DatatypeMismatch, "cannot return non-composite value from function returning composite type")
-	} else if s.Value.Variable != nil {
-		v, err = f.convertResult(v, t, "wrong record type supplied in RETURN NEXT")
 	} else {
-		v, err = f.convertResult(v, t, "returned record type does not match expected record type")
+		v, err = f.evalElement(s.Value)
+	}
+	if fields := f.in.Result.Fields; err == nil && v.IsNull() && fields != nil {
+		v = value.NewComposite(fields, make([]value.Value, len(fields)))
 	}
 	if err != nil {
 		return err
 	}
 	return f.addToSet(v)
+}
+
+// evalElement evaluates the expression of RETURN NEXT.
+func (f *frame) evalElement(q *syntax.SQL) (value.Value, error) {
+	switch v, t, err := f.eval(q); {
+	case err != nil:
+		return v, err
+	case f.in.Result.IsRow() && !t.IsRow() && !v.IsNull():
+		return v, errNotComposite
+	case q.Variable != nil:
+		return f.convertResult(v, t, "wrong record type supplied in RETURN NEXT")
+	default:
+		return f.convertResult(v, t, recordMismatch)
+	}
 }
 
 func (f *frame) runReturnQuery(s *syntax.ReturnQuery) error {

@@ -235,9 +235,18 @@ func (p *parser) position(offset int) int {
 }
 
 func (p *parser) stop(err *dberr.Error) {
-	if p.failed == nil {
-		p.failed, p.i = err, len(p.toks)-1
+	if p.failed != nil {
+		return
 	}
+	if err.Position == 0 {
+		err = err.WithContext("%s", CompilationContext(p.sig.Name, p.line()))
+	}
+	p.failed, p.i = err, len(p.toks)-1
+}
+
+// CompilationContext returns the context line of an error that is found in a body before it runs.
+func CompilationContext(routine string, line int) string {
+	return "compilation of PL/pgSQL function \"" + routine + "\" near line " + strconv.Itoa(line)
 }
 
 func (p *parser) fail(offset int, c dberr.Code, format string, args ...any) {

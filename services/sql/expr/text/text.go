@@ -2,6 +2,7 @@ package text
 
 import (
 	"math/bits"
+	"strconv"
 	"strings"
 	"unicode"
 	"unicode/utf8"
@@ -28,7 +29,15 @@ func byteaCat(c *fn.Ctx, a, b value.Value) (value.Value, error) {
 
 // textAnyCat concatenates text with anything else.
 func textAnyCat(c *fn.Ctx, a, b value.Value) (value.Value, error) {
-	return concatStrings(c, value.NewText(c.Plain(a)), value.NewText(c.Plain(b)))
+	return concatStrings(c, castToText(c, a), castToText(c, b))
+}
+
+// castToText converts v as a cast to text does, which spells a boolean out.
+func castToText(c *fn.Ctx, v value.Value) value.Value {
+	if v.Kind() == value.Bool {
+		return value.NewText(strconv.FormatBool(v.Bool()))
+	}
+	return value.NewText(c.Plain(v))
 }
 
 func isASCII(s string) bool {

@@ -27,11 +27,28 @@ type Owner[T any] struct {
 	KeyShares int
 
 	locks []*Lock[T]
-	waits *Waiter[T] // the latest request that had to wait, which may be granted by now
+	// strengthened is the highest statement that has strengthened a lock. unordered is set once locks
+	// may not be in the order of the statements that took them.
+	strengthened uint32
+	unordered    bool
+	waits        *Waiter[T] // the latest request that had to wait, which may be granted by now
 }
 
 // Locks returns the locks that o holds. The slice is valid until the table next changes.
 func (o *Owner[T]) Locks() []*Lock[T] { return o.locks }
+
+// LocksSince returns a new list of the locks that a statement or a later one has taken or strengthened.
+// It usually looks only at those.
+func (o *Owner[T]) LocksSince(statement uint32) (since []*Lock[T]) {
+	for _, l := range slices.Backward(o.locks) {
+		if l.Holder(o).LastStatement() >= statement {
+			since = append(since, l)
+		} else if !o.unordered && o.strengthened < statement {
+			break
+		}
+	}
+	return since
+}
 
 // Modes returns the mode of each lock that o holds, by key.
 func (o *Owner[T]) Modes() map[string]plan.LockMode {
@@ -97,13 +114,14 @@ func (h *Holder[T]) ModeAfter(statement uint32) plan.LockMode {
 // Backdate records that a statement before FirstStatement had already taken the lock in some mode.
 func (h *Holder[T]) Backdate(mode plan.LockMode, statement uint32) {
 	h.weaker = slices.Insert(h.weaker, 0, upgrade{mode, h.by})
-	h.by = statement
+	h.by, h.owner.unordered = statement, true
 }
 
 // strengthen raises the mode on behalf of the running statement. It never lowers the mode.
 func (h *Holder[T]) strengthen(mode plan.LockMode) {
 	if mode > h.mode && h.LastStatement() != h.owner.Current {
 		h.weaker = append(h.weaker, upgrade{h.mode, h.owner.Current})
+		h.owner.strengthened = max(h.owner.strengthened, h.owner.Current)
 	}
 	h.mode = max(h.mode, mode)
 }

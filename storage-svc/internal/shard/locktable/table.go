@@ -156,6 +156,10 @@ func (l *Lock[T]) grant(o *Owner[T], own *Holder[T], mode plan.LockMode) {
 		own.strengthen(mode)
 		return
 	}
+	if n := len(o.locks); n > 0 && !o.unordered {
+		last := o.locks[n-1].Holder(o)
+		o.unordered = last == nil || last.by > o.Current
+	}
 	l.holders = append(l.holders, Holder[T]{owner: o, mode: mode, by: o.Current})
 	o.locks = append(o.locks, l)
 	if mode == plan.ForKeyShare {
@@ -326,6 +330,7 @@ func (t *Table[T]) Restore(o *Owner[T], key []byte, mode plan.LockMode, statemen
 		l = &Lock[T]{key: string(key)}
 		t.locks[l.key], created = l, l
 	}
+	o.unordered = true
 	switch h := l.Holder(o); {
 	case h == nil:
 		l.holders = append(l.holders, Holder[T]{owner: o, mode: mode, by: statement})
