@@ -96,7 +96,7 @@ func isPlanned(stmt ast.Stmt) bool {
 // variantOf encodes everything besides the text and the environment that a plan of q depends on.
 func variantOf(q *interp.Query, vars *interp.Variables, conflict syntax.Conflict) string {
 	// The variants of clients are lists of OIDs, and none begins with this number.
-	b := append(make([]byte, 0, 128), 0xff, 0xff, 0xff, 0xff, byte(conflict))
+	b := append(make([]byte, 0, 128), 0xff, 0xff, 0xff, 0xff, byte(conflict), byte(q.Limit))
 	text := func(s string) { b = append(binary.AppendUvarint(b, uint64(len(s))), s...) }
 	add := func(t *interp.Type) {
 		if b = append(b, 0); t == nil {

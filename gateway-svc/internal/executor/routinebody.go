@@ -12,6 +12,7 @@ import (
 	"nodedb.internal/gateway-svc/internal/plpgsql/syntax"
 	"nodedb.internal/gateway-svc/internal/viewdef"
 	"nodedb.internal/services/base/dberr"
+	"nodedb.internal/services/rpc/rpcclient"
 	"nodedb.internal/services/schema/catalog"
 	"nodedb.internal/services/sql/value"
 )
@@ -146,6 +147,9 @@ func (x *execution) checkRoutineBody(ctx context.Context, routine *catalog.Routi
 		return err
 	}
 	program, err := x.compileBody(routine, text, true)
+	if err == nil {
+		err = x.reportShadowing(routine, program, text)
+	}
 	polymorphic := slices.ContainsFunc(routine.Params, func(p catalog.Param) bool { return isPolymorphic(p.Type) })
 	if err == nil && !(polymorphic && program.IsSQL) { // The statements depend on the types of a call.
 		r, ran := x.routines(), x.ranRoutine
@@ -157,4 +161,18 @@ func (x *execution) checkRoutineBody(ctx context.Context, routine *catalog.Routi
 		return nil // The body calls the routine itself, which is not in the catalog yet.
 	}
 	return locateInBody(err, routine, x.text, text)
+}
+
+// reportShadowing applies the check shadowed_variables to a body.
+func (x *execution) reportShadowing(routine *catalog.Routine, program *interp.Program, body string) error {
+	const maxWarnings = 100
+	severity := interp.ExtraCheck(x.view.getSetting, "shadowed_variables")
+	for i := 0; severity != "" && i < min(len(program.Shadowing), maxWarnings); i++ {
+		if severity == "ERROR" {
+			return program.Shadowing[i]
+		}
+		e := dberr.From(locateInBody(program.Shadowing[i], routine, x.text, body))
+		x.res.Notices = append(x.res.Notices, rpcclient.Notice{Severity: severity, SQLState: e.ReportedState(), Message: e.Message, Position: e.Position})
+	}
+	return nil
 }

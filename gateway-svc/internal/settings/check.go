@@ -78,6 +78,18 @@ func oneOf(groups ...string) func(*Param, string) (string, error) {
 	}
 }
 
+// checkExtraChecks accepts none, all, or a list of PL/pgSQL's additional checks.
+func checkExtraChecks(p *Param, v string) (_ string, err error) {
+	if word, err := oneOf("none", "all")(p, v); err == nil {
+		return word, nil
+	}
+	names := strings.Split(v, ",")
+	for i := 0; i < len(names) && err == nil; i++ {
+		names[i], err = oneOf("shadowed_variables", "strict_multi_assignment", "too_many_rows")(p, names[i])
+	}
+	return strings.Join(names, ","), err
+}
+
 // checkIntegerRange returns a check for integers within the given bounds.
 func checkIntegerRange(low, high int64) func(*Param, string) (string, error) {
 	return func(p *Param, v string) (string, error) {

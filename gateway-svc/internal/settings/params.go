@@ -154,6 +154,8 @@ var builtIn = []Param{
 	{Name: "pg_trgm.word_similarity_threshold", Default: "0.6", check: checkRealRange(0, 1), Short: "Sets the threshold used by the <% operator."},
 	{Name: "plan_cache_mode", Default: "auto", check: oneOf("auto", "force_generic_plan", "force_custom_plan")},
 	{Name: "plpgsql.check_asserts", Default: "on", check: checkBoolean, Short: "Perform checks given in ASSERT statements."},
+	{Name: "plpgsql.extra_errors", Default: "none", check: checkExtraChecks, Short: "Lists the PL/pgSQL constructs that cause an error."},
+	{Name: "plpgsql.extra_warnings", Default: "none", check: checkExtraChecks, Short: "Lists the PL/pgSQL constructs that cause a warning."},
 	{Name: "plpgsql.print_strict_params", Default: "off", check: checkBoolean, Short: "Shows the parameters of a query in the errors of INTO STRICT."},
 	{Name: "plpgsql.variable_conflict", Default: "error", check: oneOf("error", "use_variable", "use_column"),
 		Short: "Sets what a name means if it is both a PL/pgSQL variable and a column."},

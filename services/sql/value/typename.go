@@ -59,7 +59,8 @@ func TypeByName(name string) (Type, bool) {
 }
 
 // unsupportedTypes lists the PostgreSQL 15 types that are not supported.
-var unsupportedTypes = strings.Fields(`aclitem box cidr circle datemultirange daterange gtsvector int4multirange
+var unsupportedTypes = strings.Fields(`aclitem anycompatiblemultirange anycompatiblerange anymultirange anyrange
+	box cidr circle datemultirange daterange event_trigger gtsvector int4multirange
 	int4range int8multirange int8range line lseg macaddr macaddr8 money nummultirange numrange path pg_lsn
 	pg_snapshot point polygon regcollation regoperator tsmultirange
 	tsrange tstzmultirange tstzrange txid_snapshot xid8 xml`)

@@ -23,6 +23,7 @@ func open(t *testing.T) string { return cluster.Open(t, embedded.Config{}).DSN()
 type client struct {
 	*pgconn.PgConn
 	t             *testing.T
+	dsn           string
 	notices       []string // the messages
 	notifications []string // as channel:payload
 }
@@ -33,7 +34,7 @@ func connect(t *testing.T, dsn string) *client {
 	if err != nil {
 		t.Fatal(err)
 	}
-	c := &client{t: t}
+	c := &client{t: t, dsn: dsn}
 	cfg.OnNotice = func(_ *pgconn.PgConn, n *pgconn.Notice) { c.notices = append(c.notices, n.Message) }
 	cfg.OnNotification = func(_ *pgconn.PgConn, n *pgconn.Notification) {
 		c.notifications = append(c.notifications, n.Channel+":"+n.Payload)

@@ -96,6 +96,8 @@ DECLARE
   ps pair[];
   m int[] := '{{1,2},{3,4}}';
   j jsonb;
+  words text[];
+  sums bigint[] := '{0}';
   x int;
   y text;
   s text;
@@ -113,6 +115,9 @@ BEGIN
   ps[2].a := 20;
   m[2][1] := '30';
   j['k'][0] := '5';
+  FOR i IN 1..3 LOOP words := words || ('w' || i); words[i] := upper(words[i]); sums[i + 1] := sums[i] + i; END LOOP;
+  sums[1] := -1;
+  s := concat_ws(' ', s, words, sums, array_append(sums, NULL) || 7);
   s := concat_ws(' ', s, ps, m, j);
   FOREACH x, y IN ARRAY ps LOOP s := concat_ws(' ', s, x, y); END LOOP;
   SELECT * INTO it FROM item WHERE false;
@@ -273,6 +278,17 @@ SELECT try('SELECT nothing()');
 ROLLBACK TO s;
 SELECT count(*) FROM item;
 COMMIT;
+
+-- Additional checks.
+SET plpgsql.extra_warnings = 'all';
+CREATE FUNCTION sloppy(n int) RETURNS int LANGUAGE plpgsql AS $$ DECLARE n int; BEGIN SELECT id, 0 INTO n FROM item ORDER BY id; RETURN n; END $$;
+SELECT sloppy(0);
+SET plpgsql.extra_errors = 'too_many_rows, shadowed_variables';
+SELECT sloppy(0);
+CREATE FUNCTION hides(n int) RETURNS void LANGUAGE plpgsql AS $$ DECLARE n int; BEGIN END $$;
+RESET plpgsql.extra_errors;
+RESET plpgsql.extra_warnings;
+SELECT sloppy(0);
 
 -- Errors in a body are found when it is created.
 DO $$ BEGIN x := 1; END $$;

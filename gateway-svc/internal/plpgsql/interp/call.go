@@ -112,10 +112,9 @@ func (f *frame) runBody(args []value.Value) error {
 	}
 	f.at = nil
 	switch sig := &in.Signature; {
-	case sig.ReturnsSet:
+	case sig.ReturnsSet, in.IsSQL:
 	case sig.Void:
 		f.result = value.NewString(value.Void, "")
-	case in.IsSQL:
 	case f.hasOutputs():
 		f.result, err = f.outputs()
 	case how == returned || sig.Procedure:

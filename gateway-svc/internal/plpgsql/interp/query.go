@@ -25,7 +25,7 @@ type site struct {
 // prepare returns the site of a fragment, prepared for the current environment and variables.
 func (f *frame) prepare(q *syntax.SQL, limit int, partial *syntax.Target) (*site, error) {
 	s, environment := &f.in.sites[q.Number], f.m.host.Environment()
-	valid := s.environment == environment
+	valid := s.environment == environment && s.query.Limit == limit
 	for i := 0; valid && i < len(s.types); i++ {
 		valid = s.types[i] == f.Types[q.Uses[i].Slot]
 	}
@@ -33,7 +33,7 @@ func (f *frame) prepare(q *syntax.SQL, limit int, partial *syntax.Target) (*site
 		return s, nil
 	}
 	query := s.query
-	if query == nil {
+	if query == nil || query.Limit != limit {
 		query = &Query{SQL: q, Text: q.Text, Program: f.in.Program, Partial: partial, Limit: limit}
 	}
 	stmt, err := f.m.host.Prepare(query, &f.Variables)
@@ -212,8 +212,14 @@ func (f *frame) runPerform(s *syntax.Perform) error {
 func (f *frame) runExec(s *syntax.Exec) (err error) {
 	res, limit := f.newResult(0), 0
 	defer res.Release()
+	tooMany := "" // how a second row is reported
 	if s.Into != nil {
-		if res.Keep, limit = 1, 1; s.Into.Strict {
+		if s.Into.Strict || s.Modifies {
+			tooMany = "ERROR"
+		} else if s.Query != nil {
+			tooMany = ExtraCheck(f.m.host.Setting, "too_many_rows")
+		}
+		if res.Keep, limit = 1, 1; tooMany != "" {
 			limit = 2
 		}
 	}
@@ -236,7 +242,7 @@ func (f *frame) runExec(s *syntax.Exec) (err error) {
 	}
 	switch {
 	case s.Into != nil:
-		return f.storeInto(s, q, params, res)
+		return f.storeInto(s, q, params, res, tooMany)
 	case res.Type == nil || s.Query == nil:
 		return nil
 	case res.Command == "SELECT":
@@ -246,7 +252,7 @@ func (f *frame) runExec(s *syntax.Exec) (err error) {
 	return dberr.New(dberr.SyntaxError, "query has no destination for result data")
 }
 
-func (f *frame) storeInto(s *syntax.Exec, q *Query, params *Variables, res *Result) error {
+func (f *frame) storeInto(s *syntax.Exec, q *Query, params *Variables, res *Result, tooMany string) error {
 	switch {
 	case res.Type == nil:
 		return dberr.New(dberr.SyntaxError, "INTO used with a command that cannot return data")
@@ -254,18 +260,20 @@ func (f *frame) storeInto(s *syntax.Exec, q *Query, params *Variables, res *Resu
 		return f.withParams(dberr.New(dberr.NoDataFound, "query returned no rows"), q, params)
 	case res.Len() == 0:
 		return f.assignRow(s.Into.Targets, res.Type, nil)
-	case res.Count > 1 && (s.Into.Strict || s.Modifies):
+	case res.Count > 1 && tooMany != "":
 		e := dberr.New(dberr.TooManyRows, "query returned more than one row")
 		if q.SQL != nil {
 			e.Hint = "Make sure the query returns a single row, or use LIMIT 1."
 		}
-		return f.withParams(e, q, params)
+		if err := f.report(tooMany, f.withParams(e, q, params)); err != nil {
+			return err
+		}
 	}
 	return f.assignRow(s.Into.Targets, res.Type, res.Row(nil, 0))
 }
 
 // withParams adds the parameters of a query to an error, if print_strict_params asks for them.
-func (f *frame) withParams(e *dberr.Error, q *Query, params *Variables) error {
+func (f *frame) withParams(e *dberr.Error, q *Query, params *Variables) *dberr.Error {
 	if option := f.in.PrintStrictParams; option == ast.No || option == ast.Unset && f.m.host.Setting("plpgsql.print_strict_params") != "on" {
 		return e
 	}

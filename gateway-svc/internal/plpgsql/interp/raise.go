@@ -63,11 +63,7 @@ func (f *frame) runRaise(s *syntax.Raise) error {
 	if s.Level == "EXCEPTION" {
 		return e
 	}
-	if !f.m.host.WantsNotice(s.Level) {
-		return nil
-	}
-	e.Context = f.m.Context()
-	return f.m.host.Notice(s.Level, e)
+	return f.report(s.Level, e)
 }
 
 // errorField returns the field of an error for an option of RAISE or an item of GET STACKED
@@ -157,4 +153,40 @@ func (f *frame) runGetDiagnostics(s *syntax.GetDiagnostics) error {
 		}
 	}
 	return nil
+}
+
+// ExtraCheck returns the severity with which the settings ask for one of the additional checks to be
+// reported: ERROR, WARNING or "".
+func ExtraCheck(setting func(string) string, check string) string {
+	for _, level := range [...]struct{ setting, severity string }{{"plpgsql.extra_errors", "ERROR"}, {"plpgsql.extra_warnings", "WARNING"}} {
+		if list := setting(level.setting); list == "all" || strings.Contains(list, check) {
+			return level.severity
+		}
+	}
+	return ""
+}
+
+// report returns e if severity is ERROR. Otherwise it sends e as a notice.
+func (f *frame) report(severity string, e *dberr.Error) error {
+	if severity == "ERROR" {
+		return e
+	}
+	if !f.m.host.WantsNotice(severity) {
+		return nil
+	}
+	return f.m.host.Notice(severity, e.WithContext("%s", f.m.Context()))
+}
+
+// checkTargetCount applies the check strict_multi_assignment.
+func (f *frame) checkTargetCount(targets, columns int) error {
+	if targets == columns {
+		return nil
+	}
+	severity := ExtraCheck(f.m.host.Setting, "strict_multi_assignment")
+	if severity == "" {
+		return nil
+	}
+	return f.report(severity, dberr.New(dberr.DatatypeMismatch, "number of source and target fields in assignment does not match").
+		WithDetail("strict_multi_assignment check of extra_%ss is active.", strings.ToLower(severity)).
+		WithHint("Make sure the query returns the exact list of columns."))
 }

@@ -196,6 +196,9 @@ func (f *frame) assignRow(targets []syntax.Target, t *Type, row []value.Value) e
 		if want.isAnyRecord() {
 			return f.assign(to, value.NewComposite(t.Fields, row), t)
 		}
+		if err := f.checkTargetCount(len(want.Fields), len(row)); err != nil {
+			return err
+		}
 		v, err := f.buildRow(t.Fields, row, want)
 		if err == nil && want.Domain != 0 {
 			v, err = f.cast(v, want.Type, want)
@@ -204,6 +207,9 @@ func (f *frame) assignRow(targets []syntax.Target, t *Type, row []value.Value) e
 			return err
 		}
 		return f.store(to.Var.Slot, v)
+	}
+	if err := f.checkTargetCount(len(targets), len(t.Fields)); err != nil {
+		return err
 	}
 	for i, to := range targets {
 		v, from := value.Value{}, textType

@@ -108,6 +108,9 @@ func (p *parser) parseSQLState() string {
 func (p *parser) parseNewName() string {
 	if _, taken := p.scope.level.names[p.tok().Text]; taken && p.atName() {
 		p.failNear("duplicate declaration")
+	} else if t := p.tok(); p.sig.Check && p.scope.Named(t.Text) != nil {
+		e := dberr.New(dberr.DuplicateAlias, "variable \"%s\" shadows a previously defined variable", t.Text)
+		p.f.Shadowing = append(p.f.Shadowing, e.At(p.position(t.Start)))
 	}
 	return p.parseName()
 }

@@ -89,7 +89,7 @@ func (p *parser) parseFor(l Loop) Stmt {
 // single name that is not a variable.
 func (p *parser) parseLoopTargets(message string) []Target {
 	if t, _ := p.targetAt(p.toks[p.i:]); t.Var == nil && p.atName() && keywordOf(p.peek(1)) != "," && keywordOf(p.peek(1)) != "." {
-		p.fail(p.tok().Start, dberr.DatatypeMismatch, "%s", message)
+		p.fail(p.tok().Start, dberr.SyntaxError, "%s", message)
 	}
 	return p.parseTargets()
 }

@@ -1,6 +1,9 @@
 package syntax
 
-import "nodedb.internal/gateway-svc/internal/sql/ast"
+import (
+	"nodedb.internal/gateway-svc/internal/sql/ast"
+	"nodedb.internal/services/base/dberr"
+)
 
 // Signature holds what the parser must know about a routine.
 type Signature struct {
@@ -35,6 +38,8 @@ type Function struct {
 	Conflict  Conflict
 	// PrintStrictParams is set by #print_strict_params.
 	PrintStrictParams ast.Tri
+	// Shadowing has an error for each declaration that hides a variable of an outer scope.
+	Shadowing []*dberr.Error
 	// MayEndTransaction is set if the body contains COMMIT, ROLLBACK, CALL or DO.
 	MayEndTransaction bool
 }

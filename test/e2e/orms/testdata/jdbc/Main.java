@@ -16,6 +16,7 @@ public class Main {
         constraints();
         transactions();
         enums();
+        routines();
         introspect();
         run("DROP TABLE books, authors");
         db.commit();
@@ -127,6 +128,30 @@ public class Main {
         }
         show("committed at level " + db.getTransactionIsolation(), run("SELECT credit FROM authors"));
         db.commit();
+    }
+
+    static void routines() throws SQLException {
+        run("""
+            CREATE FUNCTION open_squares(n int) RETURNS refcursor LANGUAGE plpgsql AS $$
+            DECLARE c refcursor; BEGIN OPEN c FOR SELECT g, g * g FROM generate_series(1, n) g; RETURN c; END $$;
+            CREATE PROCEDURE halve(INOUT n int, OUT rest int) LANGUAGE plpgsql AS $$
+            BEGIN rest := n % 2; n := n / 2; RAISE NOTICE 'halved to %', n; END $$""");
+        for (int n = 2; n <= 3; n++) {
+            try (var call = db.prepareCall("{? = call open_squares(?)}")) {
+                call.registerOutParameter(1, Types.REF_CURSOR);
+                call.setInt(2, n);
+                call.execute();
+                show("from a cursor of " + n, (ResultSet) call.getObject(1));
+            }
+        }
+        try (var call = db.prepareCall("CALL halve(?, ?)")) {
+            call.setInt(1, 7);
+            call.registerOutParameter(1, Types.INTEGER);
+            call.registerOutParameter(2, Types.INTEGER);
+            call.execute();
+            System.out.println("procedure: " + call.getInt(1) + " " + call.getInt(2) + " " + call.getWarnings().getMessage());
+        }
+        db.rollback();
     }
 
     static void introspect() throws SQLException {
