@@ -16,6 +16,7 @@ var errUnexpected = errors.New("the statement has more of an effect than its fro
 // flagUnexpected converts errUnexpected into the Unexpected flag of the result.
 func (x *execution) flagUnexpected(err error) error {
 	if x.res.Unexpected = errors.Is(err, errUnexpected); x.res.Unexpected {
+		x.res.Tag = ""
 		return nil
 	}
 	return err

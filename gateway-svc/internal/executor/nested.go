@@ -166,6 +166,8 @@ func (s *plannedStatement) plan(ctx context.Context, vars *interp.Variables) (*p
 		return e.Plan, nil
 	} else if p := e.For(e.Plan.VariableValues(vars.Values)); p != nil && v.samePolicies(p) {
 		return p, nil
+	} else if p != nil {
+		e = nil
 	}
 	stmt, err := s.parse()
 	if err != nil {

@@ -1,6 +1,7 @@
 package executor
 
 import (
+	"cmp"
 	"context"
 	"errors"
 	"math"
@@ -266,7 +267,7 @@ func (x *execution) runBoundPlan(ctx context.Context, p *physical.Prepared, para
 	x.within = t
 	at := st.AsOf
 	if at == 0 {
-		at = t.Snapshot()
+		at = cmp.Or(st.Within.Timestamp(), t.Snapshot())
 	}
 	if c := p.Replaced(x.view.snap, at); c != nil {
 		if st.AsOf != 0 {
@@ -500,6 +501,9 @@ func (x *execution) evalContext(ctx context.Context, params []value.Value) *expr
 	c := &expr.Ctx{
 		Context: ctx, Env: x.view.valueEnv(), Params: params, TxnTime: now, StmtTime: now,
 		Session: &x.view, Catalog: x.objects(), Sequences: sequenceFuncs{x}, Routines: routineCalls{x}, Types: x.typesFor(ctx),
+	}
+	if x.inRoutine() {
+		c.TxnTime, c.StmtTime = x.runner.c.TxnTime, x.runner.c.StmtTime
 	}
 	if b := x.block; b != nil {
 		c.TxnTime = b.began

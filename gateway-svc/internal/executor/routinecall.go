@@ -180,7 +180,7 @@ func (r *routineRunner) runAs(c *expr.Ctx, routine *catalog.Routine, mayEnd bool
 	}
 	outer, plan := r.callState, x.plan
 	if r.depth == 0 {
-		r.c.Context, r.c.StmtTime, r.seen = c.Context, c.StmtTime, environmentInputs{}
+		r.c.Context, r.c.StmtTime, r.c.TxnTime, r.seen = c.Context, c.StmtTime, c.TxnTime, environmentInputs{}
 		r.c.Memory, r.c.Random, x.ranRoutine = r.memory, c.Random, true
 	}
 	r.depth, r.calls, x.plan = r.depth+1, r.calls+1, nil

@@ -67,6 +67,7 @@ func (r *routineRunner) updateEnvironment() {
 		r.numbered++
 		r.environment, r.numbers[k] = r.numbered, r.numbered
 	}
+	r.memory.Limit = v.memorySetting("work_mem")
 	now := x.evalContext(r.c.Context, nil)
 	r.c.Env, r.c.Types, r.c.Catalog, r.c.TxnTime = now.Env, now.Types, now.Catalog, now.TxnTime
 	r.c.Session, r.c.Sequences, r.c.Routines = now.Session, now.Sequences, now.Routines
@@ -149,10 +150,13 @@ func (r *routineRunner) Protect(body func() error, catches func(*dberr.Error) bo
 // catch returns err as its first result if a handler may and will catch it, and else as its second.
 func (r *routineRunner) catch(err error, catches func(*dberr.Error) bool) (*dberr.Error, error) {
 	e, ok := dberr.As(err)
-	if !ok || r.c.Context.Err() != nil || e.Code.SQLState() == dberr.QueryCanceled.SQLState() {
+	if !ok || e.Code.SQLState() == dberr.QueryCanceled.SQLState() {
 		return nil, err
 	}
 	if !txn.LeavesIntact(e) && e.Code != dberr.ObjectInUse || !catches(e) {
+		return nil, err
+	}
+	if err := r.c.Context.Err(); err != nil { // The cancellation may have caused the error.
 		return nil, err
 	}
 	r.caught++

@@ -339,7 +339,9 @@ type block struct {
 	trail    *auditTrail     // nil if the block has no data access entries in the audit log
 	cursor   string          // the query of the last DECLARE
 	cursors  *interp.Cursors // the cursors that routines have opened, or nil
-	over     bool            // the session has ended
+	// settingBytes is the size of all changes of settings so far, including those that were undone.
+	settingBytes int
+	over         bool // the session has ended
 }
 
 // beginOptions are the transaction modes of a block.

@@ -45,6 +45,9 @@ func (x *execution) runSet(s *ast.SetVar) error {
 
 // resetToDefault resets a setting to its default.
 func (x *execution) resetToDefault(name string, local bool) error {
+	if err := x.block.countSettingChange(len(name)); err != nil {
+		return err
+	}
 	p := settings.Lookup(name)
 	switch {
 	case p == nil && !settings.Custom(name):

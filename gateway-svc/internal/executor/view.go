@@ -7,6 +7,7 @@ import (
 	"nodedb.internal/gateway-svc/internal/settings"
 	"nodedb.internal/gateway-svc/internal/txn"
 	"nodedb.internal/services/base/clock"
+	"nodedb.internal/services/base/dberr"
 	"nodedb.internal/services/rpc/wire"
 	"nodedb.internal/services/schema/catalog"
 	"nodedb.internal/services/sql/charset"
@@ -152,6 +153,9 @@ func (v *sessionView) transactionOptions() beginOptions {
 
 // SetSetting validates a value and assigns it to a setting.
 func (v *sessionView) SetSetting(name, val string, local bool) error {
+	if err := v.x.block.countSettingChange(len(name) + len(val)); err != nil {
+		return err
+	}
 	if isIdentity(name) {
 		return v.x.setIdentity(strings.ToLower(name), &val, local)
 	}
@@ -163,6 +167,27 @@ func (v *sessionView) SetSetting(name, val string, local bool) error {
 		return err
 	}
 	v.assignSetting(strings.ToLower(name), &canonical, local)
+	return nil
+}
+
+// maxSettingBytes limits the changes of settings that a block records, which a loop could otherwise
+// extend forever. Each counts settingChangeBytes more than its text.
+const (
+	maxSettingBytes    = 128 << 20
+	settingChangeBytes = 100
+)
+
+// countSettingChange fails if the block has no room for another change of a setting. b may be nil.
+func (b *block) countSettingChange(text int) error {
+	if b == nil {
+		return nil
+	}
+	b.mu.Lock()
+	defer b.mu.Unlock()
+	if b.settingBytes += text + settingChangeBytes; b.settingBytes > maxSettingBytes {
+		return dberr.New(dberr.ProgramLimitExceeded, "the transaction has changed settings too often").
+			WithHint("The changes of one transaction are limited to %d MB.", maxSettingBytes>>20)
+	}
 	return nil
 }
 

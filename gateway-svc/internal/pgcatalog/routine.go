@@ -274,6 +274,9 @@ func (o *Objects) parameterDefault(p *catalog.Param) string {
 			return "NULL::" + o.declaredTypeName(p.DeclaredType)
 		}
 	}
+	if strings.EqualFold(p.Default.SQL, "NULL") { // A column would have no default at all.
+		return "NULL::unknown"
+	}
 	return defaultText(&catalog.Collection{ID: procOID}, &catalog.Column{Type: p.Type, Default: p.Default}, o, false)
 }
 

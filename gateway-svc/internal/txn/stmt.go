@@ -131,6 +131,14 @@ func (t *Txn) Statement(ctx context.Context, s Statement) (*Stmt, error) {
 // Txn returns the statement's transaction.
 func (x *Stmt) Txn() *Txn { return x.t }
 
+// Timestamp returns the timestamp that the statement has chosen for its reads, or 0. x may be nil.
+func (x *Stmt) Timestamp() uint64 {
+	if x == nil {
+		return 0
+	}
+	return x.readTS
+}
+
 // FixTimestamp must be called before another statement runs inside this one. It chooses the timestamp
 // of the reads that may follow, so that they see nothing that the inner statement has waited for.
 func (x *Stmt) FixTimestamp(ctx context.Context) error {

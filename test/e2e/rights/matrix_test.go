@@ -49,6 +49,7 @@ const matrixObjects = `
 	CREATE TIMESERIES expiring (time timestamptz) WITH (retention = '1 day');
 	CREATE TABLE plain (id int PRIMARY KEY);
 	CREATE SEQUENCE s;
+	CREATE PROCEDURE read_t() LANGUAGE sql AS 'SELECT FROM m.t';
 	CREATE TYPE e AS ENUM ('a');
 	INSERT INTO t VALUES (1, 'open'), (2, 'secret');
 	INSERT INTO docs [{id: '1', v: 'open'}, {id: '2', v: 'secret'}];
@@ -137,8 +138,8 @@ var statements = map[string]map[string]privilegeLevel{
 	"Vacuum":      {"!VACUUM m.t": anybody},
 	"Checkpoint":  {"CHECKPOINT": superuser},
 	"Backup":      {"!BACKUP CATALOG": superuser, "!BACKUP ROWS": superuser, "!RESTORE CATALOG": superuser, "!RESTORE ROWS": superuser},
-	"Do":          {"DO ''": nobody},
-	"Call":        {"CALL p()": nobody},
+	"Do":          {"DO 'BEGIN END'": anybody, "DO 'BEGIN PERFORM FROM m.t; END'": granted},
+	"Call":        {"CALL m.read_t()": granted},
 	"Unsupported": {"CLUSTER m.t": nobody},
 
 	"CreateTable":     {"CREATE TABLE m.made (id int)": owner, "CREATE TIMESERIES m.made (time timestamptz)": owner, "CREATE TABLE public.made (id int)": superuser},

@@ -24,9 +24,10 @@ func TestEndlessRoutinesEnd(t *testing.T) {
 		CREATE FUNCTION endless_set() RETURNS SETOF text LANGUAGE plpgsql AS 'BEGIN LOOP RETURN NEXT repeat(''x'', 1000); END LOOP; END';
 		SET work_mem = '4MB'`)
 	for sql, want := range map[string]string{
-		"SELECT direct(0)":            "54001",
-		"SELECT by_query(0)":          "54001",
-		"SELECT deep(0)":              "54001",
+		"SELECT direct(0)":   "54001",
+		"SELECT by_query(0)": "54001",
+		"SELECT deep(0)":     "54001",
+		"DO $$ BEGIN LOOP PERFORM set_config('app.v', repeat('x', 1000000), false); END LOOP; END $$": "54000",
 		"CALL again()":                "54001",
 		"SELECT * FROM endless_set()": "53200",
 		"DO $$ DECLARE s text := 'x'; BEGIN LOOP s := s || s; END LOOP; END $$":                                              "53200",

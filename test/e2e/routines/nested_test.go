@@ -135,7 +135,7 @@ func cursorHidesNoError(c, _ *client) {
 		BEGIN IF n % 500 = 1 THEN INSERT INTO t VALUES (n); END IF; RETURN repeat('x', 2000) || 1 / (3000 - n); END $$;
 		CREATE FUNCTION careful(n int) RETURNS text LANGUAGE plpgsql STABLE AS $$
 		BEGIN
-			IF n % 100 = 0 THEN PERFORM 1 / (n - n) FROM t; END IF;
+			IF n % 100 = 0 THEN PERFORM 1 / (t.n - t.n) FROM t; END IF;
 			RETURN repeat('x', 2000);
 		EXCEPTION WHEN division_by_zero THEN RETURN ''; END $$`)
 	c.do("BEGIN")
@@ -187,6 +187,9 @@ func effectsOutliveTheFunction(c, other *client) {
 	c.want("SELECT change()", "40")
 	c.want("SELECT n, currval('s'), current_setting('app.kept'), current_setting('app.local') = '' FROM made", "40 40 yes t")
 	other.want("SELECT n, pg_try_advisory_lock(27) FROM made", "40 f")
+
+	c.do(`CREATE FUNCTION times() RETURNS timestamptz[] LANGUAGE sql STABLE AS 'SELECT ARRAY[now(), statement_timestamp()] FROM made'`)
+	c.want("SELECT times() = ARRAY[now(), statement_timestamp()]", "t")
 }
 
 func selectIntoLocksOneRow(c, other *client) {

@@ -144,7 +144,8 @@ func wholeStatementIsRetried(s *steeredServer, c *client) {
 }
 
 func lostLeaderIsNotCaught(s *steeredServer, c *client) {
-	c.do("CREATE TABLE t (id int PRIMARY KEY); BEGIN; INSERT INTO t VALUES (1)")
+	c.do("CREATE TABLE t (id int PRIMARY KEY)")
+	c.do("BEGIN; INSERT INTO t VALUES (1)")
 	s.failOnce(c, "t", dberr.NotLeader)
 	c.want("DO 'BEGIN DELETE FROM t WHERE id = 1; EXCEPTION WHEN OTHERS OR serialization_failure THEN NULL; END'", "40001")
 	c.want("COMMIT; SELECT count(*) FROM t", "0")
