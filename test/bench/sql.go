@@ -4,6 +4,7 @@ import (
 	"fmt"
 	"os"
 	"path/filepath"
+	"slices"
 	"time"
 
 	"golang.org/x/sys/unix"
@@ -60,8 +61,8 @@ func writeScript(dir, name string) (string, error) {
 	return path, os.WriteFile(path, []byte(scripts[name]), 0o644)
 }
 
-// sqlRun measures statements per second with pgbench.
-func sqlRun(name string, clients int, mode string) func(string) (Run, error) {
+// sqlRun measures statements per second with pgbench. The statements in setup follow those of schema.
+func sqlRun(name string, clients int, mode string, setup ...string) func(string) (Run, error) {
 	return func(dir string) (Run, error) {
 		p, err := startPair(dir)
 		if err != nil {
@@ -70,7 +71,7 @@ func sqlRun(name string, clients int, mode string) func(string) (Run, error) {
 		file, err := writeScript(dir, name)
 		for _, s := range []*server{p.ours, p.reference} {
 			if err == nil {
-				err = s.runPsql(schema...)
+				err = s.runPsql(slices.Concat(schema, setup)...)
 			}
 		}
 		if err != nil {

@@ -55,6 +55,7 @@ const matrixObjects = `
 	INSERT INTO docs [{id: '1', v: 'open'}, {id: '2', v: 'secret'}];
 	INSERT INTO kv VALUES ('1', 'open'), ('2', 'secret');
 	INSERT INTO ts (v) VALUES ('open'), ('secret');
+	CREATE TRIGGER same BEFORE UPDATE ON plain FOR EACH ROW EXECUTE FUNCTION suppress_redundant_updates_trigger();
 	CREATE VIEW invoked WITH (security_invoker) AS SELECT * FROM t;
 	CREATE PROPERTY GRAPH g VERTEX TABLES (t) EDGE TABLES (t AS loops SOURCE KEY (id) REFERENCES t DESTINATION KEY (id) REFERENCES t);
 	CREATE VIEW shown AS SELECT id FROM t;
@@ -178,6 +179,9 @@ var statements = map[string]map[string]privilegeLevel{
 	"AlterDatabase":  {"ALTER DATABASE nodedb OWNER TO m_owner": superuser},
 	"ReassignOwned":  {"REASSIGN OWNED BY m_group TO m_owner": superuser},
 	"DropOwned":      {"DROP OWNED BY m_group": superuser},
+	"CreateTrigger":  {"CREATE TRIGGER made BEFORE UPDATE ON m.t FOR EACH ROW EXECUTE FUNCTION suppress_redundant_updates_trigger()": granted},
+	"RenameTrigger":  {"ALTER TRIGGER same ON m.plain RENAME TO other": owner},
+	"DropTrigger":    {"DROP TRIGGER same ON m.plain": owner, "ALTER TABLE m.plain DISABLE TRIGGER same": owner, "COMMENT ON TRIGGER same ON m.plain IS 'x'": owner},
 	"CreatePolicy":   {"CREATE POLICY made ON m.t USING (true)": owner},
 	"AlterPolicy":    {"ALTER POLICY p ON m.t USING (true)": owner},
 	"DropPolicy":     {"DROP POLICY p ON m.t": owner},

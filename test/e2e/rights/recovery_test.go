@@ -56,3 +56,25 @@ func TestRecoveryCheck(t *testing.T) {
 		t.Errorf("the quarantine has %s", got)
 	}
 }
+
+// While the registry lacks the mark of a parent table, its cascade fails instead of skipping the child's
+// trigger. The recovery check restores the mark.
+func TestTheTriggerRegistryIsRepaired(t *testing.T) {
+	t.Parallel()
+	s := startOwnServer(t, t.TempDir())
+	admin := s.admin(t)
+	admin.must(t, `CREATE TABLE parent (id int PRIMARY KEY); CREATE TABLE child (id int REFERENCES parent ON DELETE CASCADE);
+		INSERT INTO parent VALUES (1); INSERT INTO child VALUES (1); CREATE TABLE log (id int);
+		CREATE FUNCTION note() RETURNS trigger LANGUAGE plpgsql AS 'BEGIN INSERT INTO log VALUES (OLD.id); RETURN NULL; END';
+		CREATE TRIGGER note AFTER DELETE ON child FOR EACH ROW EXECUTE FUNCTION note()`)
+	admin.must(t, "CHECK CATALOG") // this brings the registries up to date
+	s.env.Registries().Triggers.ClearAndInstallFrom(catalog.Edit(nil).Snapshot(1))
+	admin.fails(t, "40001", "BEGIN; INSERT INTO log VALUES (0); DELETE FROM parent") // After a write, the statement is not retried.
+	admin.must(t, "ROLLBACK")
+	if got := admin.must(t, "CHECK CATALOG"); strings.Count(got, "registry triggers") != 2 {
+		t.Errorf("the check finds %s, want the entries of both tables", got)
+	}
+	if got := admin.must(t, "DELETE FROM parent; TABLE log"); got != "[[1]]" {
+		t.Errorf("the trigger has logged %s", got)
+	}
+}
