@@ -102,9 +102,10 @@ func (b *binder) findTriggerFunction(n *ast.Name) (catalog.ID, error) {
 	if n.Schema != "" {
 		written = n.Schema + "." + n.Name
 	}
-	found := slices.DeleteFunc(slices.Clone(b.Snapshot.RoutinesNamed(n.Name)), func(r *catalog.Routine) bool {
-		return r.Schema != b.schemaOf(n.Schema) && (n.Schema != "" || !slices.Contains(b.SearchPath, r.Schema))
-	})
+	found, err := b.routinesOnPath(n.Schema, n.Name)
+	if err != nil {
+		return 0, err
+	}
 	switch at := slices.IndexFunc(found, func(r *catalog.Routine) bool { return len(r.Inputs()) == 0 }); {
 	case at >= 0 && found[at].Result.Type.Kind == value.Trigger:
 		return found[at].ID, nil

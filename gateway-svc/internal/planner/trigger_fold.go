@@ -5,7 +5,6 @@ import (
 	"strings"
 
 	"nodedb.internal/gateway-svc/internal/planner/logical"
-	"nodedb.internal/gateway-svc/internal/planner/optimize"
 	"nodedb.internal/gateway-svc/internal/sql/ast"
 	"nodedb.internal/gateway-svc/internal/trigger"
 	"nodedb.internal/services/schema/catalog"
@@ -74,13 +73,29 @@ func (f *foldBinder) BindExpr(r *catalog.Routine, text string, e ast.Expr) expr.
 	op := &expr.Const{Value: value.NewText(f.event.String()), Typ: textType}
 	s.items = append(s.items, &scopeItem{byBareName: true, cols: []scopeCol{{name: "tg_op", typ: textType, merged: op}}})
 	x, err := b.bindStorable(s, e, "a trigger function")
-	if err != nil {
-		return nil
-	}
-	if pushable, dynamic := optimize.CanPushDown(x); r.Settings != nil && (dynamic || !pushable) { // It may read the search path when it runs.
+	if err != nil || r.Settings != nil && mayReadSearchPath(x) {
 		return nil
 	}
 	return x
+}
+
+// mayReadSearchPath reports whether the value of x may depend on the search path when it is evaluated.
+// It assumes so for everything that is not immutable and does not yield a date or a time.
+func mayReadSearchPath(x expr.Expr) (may bool) {
+	expr.Walk(x, func(x expr.Expr) bool {
+		switch x.Type().Kind {
+		case value.Date, value.Time, value.TimeTZ, value.Timestamp, value.Timestamptz:
+			return true
+		}
+		switch x := x.(type) {
+		case *expr.Call:
+			may = may || expr.Lookup(x.Func).Volatility != expr.Immutable
+		case *expr.Cast:
+			may = may || expr.VolatilityOf(&expr.Cast{X: &expr.Column{Typ: x.X.Type()}, To: x.To}) != expr.Immutable
+		}
+		return !may
+	})
+	return may
 }
 
 func (f *foldBinder) Assign(col *catalog.Column, x expr.Expr) expr.Expr {

@@ -240,7 +240,7 @@ func (f *folder) bind(q *syntax.SQL, row values) expr.Expr {
 
 // resolve replaces the references to OLD and NEW in x by their values.
 func (f *folder) resolve(x expr.Expr, row values) expr.Expr {
-	ok := !needsInterpreter(x)
+	ok := !needsInterpreter(x) && (f.old == nil || !requiresSetting(x))
 	expr.Columns(x, func(ref *expr.Column) {
 		switch {
 		case ref.Index >= catalog.OldRow:
@@ -277,4 +277,15 @@ func needsInterpreter(x expr.Expr) (needs bool) {
 		return !needs
 	})
 	return needs
+}
+
+// requiresSetting reports whether x calls current_setting without missing_ok. An UPDATE evaluates such a
+// call before it sends its request, so it would fail even if no row reached the call.
+func requiresSetting(x expr.Expr) (requires bool) {
+	expr.Walk(x, func(x expr.Expr) bool {
+		call, ok := x.(*expr.Call)
+		requires = requires || ok && len(call.Args) == 1 && expr.Lookup(call.Func).Name == "current_setting"
+		return !requires
+	})
+	return requires
 }

@@ -142,6 +142,11 @@ type Rows struct {
 // substitute replaces the references to OLD and NEW in x, which are numbered as in catalog.Trigger.When.
 func (r Rows) substitute(c *catalog.Collection, x expr.Expr) (expr.Expr, error) {
 	return expr.Rewrite(x, func(x expr.Expr) (expr.Expr, error) {
+		if d, ok := x.(*expr.IsDistinct); ok { // Shards can compare rows only if their fields have no names.
+			bare := *d
+			bare.L, bare.R = withoutFieldNames(d.L), withoutFieldNames(d.R)
+			return &bare, nil
+		}
 		ref, ok := x.(*expr.Column)
 		if !ok {
 			return x, nil
@@ -162,4 +167,11 @@ func (r Rows) substitute(c *catalog.Collection, x expr.Expr) (expr.Expr, error) 
 		}
 		return whole, nil
 	})
+}
+
+func withoutFieldNames(x expr.Expr) expr.Expr {
+	if row, ok := x.(*expr.RowCtor); ok {
+		return &expr.RowCtor{Fields: row.Fields}
+	}
+	return x
 }

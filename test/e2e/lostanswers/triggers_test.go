@@ -21,7 +21,7 @@ func TestCostOfATimestampTrigger(t *testing.T) {
 		CREATE FUNCTION touch() RETURNS trigger LANGUAGE plpgsql SET search_path = '' AS $$
 		BEGIN
 			IF NEW IS DISTINCT FROM OLD THEN NEW.changed := now(); END IF;
-			NEW.expires := now() + interval '1 hour';
+			NEW.expires := NEW.changed + interval '1 hour';
 			RETURN NEW;
 		END $$;
 		CREATE TRIGGER touch BEFORE UPDATE ON users FOR EACH ROW EXECUTE FUNCTION touch();

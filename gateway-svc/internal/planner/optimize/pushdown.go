@@ -73,7 +73,7 @@ func CanPushDown(e expr.Expr) (ok, dynamic bool) {
 				ok = false
 			case e.Invoke != nil: // The gateway calls it once, so it must not be one that the statement may skip.
 				ok, dynamic = ok && !columns && branches == 0, true
-			case f.Volatility == expr.Stable && columns:
+			case f.Volatility == expr.Stable && columns && !shiftsByFixedTime(e):
 				ok = false
 			case f.Volatility == expr.Stable:
 				dynamic = true
@@ -91,6 +91,21 @@ func CanPushDown(e expr.Expr) (ok, dynamic bool) {
 	}
 	visit(e)
 	return ok, dynamic
+}
+
+// shiftsByFixedTime reports whether a call adds or subtracts a constant interval without days or months
+// to or from a timestamptz. The result then does not depend on the time zone.
+func shiftsByFixedTime(e *expr.Call) bool {
+	if name := expr.Lookup(e.Func).Name; name != "timestamptz_pl_interval" && name != "timestamptz_mi_interval" {
+		return false
+	}
+	by, err := expr.Fold(e.Args[1])
+	k, ok := by.(*expr.Const)
+	if err != nil || !ok || k.Value.IsNull() {
+		return false
+	}
+	months, days, _ := value.IntervalParts(k.Value)
+	return months == 0 && days == 0
 }
 
 // isChoice reports whether e evaluates the operands after its first one only under a condition.
