@@ -243,7 +243,7 @@ func (f *folder) resolve(x expr.Expr, row values) expr.Expr {
 	ok := !needsInterpreter(x) && (f.old == nil || !requiresSetting(x))
 	expr.Columns(x, func(ref *expr.Column) {
 		switch {
-		case ref.Index >= catalog.OldRow:
+		case ref.Index >= catalog.OldRow: // An INSERT has no OLD.
 			ok = ok && f.old != nil
 		case ref.Index == catalog.WholeRow:
 			for _, v := range row {
