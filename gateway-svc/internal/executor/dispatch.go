@@ -2,6 +2,7 @@ package executor
 
 import (
 	"context"
+	"errors"
 
 	"nodedb.internal/gateway-svc/internal/physical"
 	"nodedb.internal/gateway-svc/internal/sql/ast"
@@ -54,6 +55,9 @@ func (x *execution) runCreateSchema(ctx context.Context, s *ast.CreateSchema) er
 	return x.runPlanned(ctx, s)
 }
 
+// errNeedsBlock means that a TRUNCATE restarts sequences and fires triggers, so that it needs a transaction block.
+var errNeedsBlock = errors.New("the statement must run in a transaction block")
+
 // runTruncate runs TRUNCATE. Its plan is not cached, because it differs inside and outside a
 // transaction block.
 func (x *execution) runTruncate(ctx context.Context, s *ast.Truncate) error {
@@ -66,12 +70,20 @@ func (x *execution) runTruncate(ctx context.Context, s *ast.Truncate) error {
 	var p *physical.Prepared
 	err := x.planAndRun(ctx, func() (_ *physical.Prepared, err error) {
 		p, err = x.view.planStatement(ctx, x.text, s, nil)
-		if err == nil && s.RestartIdentity {
-			err = x.suspendRestartedSequences(ctx, p, held)
+		switch {
+		case err != nil || !s.RestartIdentity:
+			return p, err
+		case !p.Shape.Nests:
+			return p, x.suspendRestartedSequences(ctx, p, held)
+		case x.block == nil:
+			return nil, errNeedsBlock
 		}
-		return p, err
+		return p, x.block.restartSequences(x.view.snap, p.Root.(*physical.Truncate).Colls) // The AFTER triggers may use them.
 	}, nil)
-	if err != nil || !s.RestartIdentity || x.block == nil {
+	if errors.Is(err, errNeedsBlock) {
+		return x.runInTransaction(ctx, func() error { return x.runTruncate(ctx, s) })
+	}
+	if err != nil || !s.RestartIdentity || x.block == nil || p.Shape.Nests {
 		return err
 	}
 	return x.block.restartSequences(x.view.snap, p.Root.(*physical.Truncate).Colls)

@@ -193,6 +193,9 @@ func (x *execution) runPlan(ctx context.Context, p *physical.Prepared, params []
 	if err := x.authorizePlan(p); err != nil {
 		return err
 	}
+	if err := x.checkTablesNotInUse(p); err != nil {
+		return err
+	}
 	if x.block == nil && x.nested == nil {
 		defer x.g.deps.Locks.RollbackTo(&x.locks, 0)
 	}
@@ -234,7 +237,7 @@ func (x *execution) runBoundPlan(ctx context.Context, p *physical.Prepared, para
 		LockTimeout: x.view.durationSetting("lock_timeout"), Key: x.idempotencyKey(), Resolved: s, Session: x.req.Session.ID.Short(), Tables: keyTables{x},
 		Replica: x.view.isReplica(),
 	}
-	st.Shape.Nests = x.nests(p)
+	st.Shape.Nests = p.Shape.Nests || x.block != nil && x.nests(p) // The registry may have changed since runPlan asked it.
 	st.Encloses = st.Shape.Nests || x.nested != nil && x.nested.streams
 	st.ReadAhead = x.nested == nil && !st.Shape.Nests && p.Shape.Writes == physical.None && !p.Shape.Locks && x.mayRunAhead()
 	if p.Shape.Calls { // The functions read too.

@@ -4,11 +4,15 @@ import (
 	"context"
 	"maps"
 	"slices"
+	"strings"
 
+	"nodedb.internal/gateway-svc/internal/physical"
 	"nodedb.internal/gateway-svc/internal/trigger"
 	"nodedb.internal/gateway-svc/internal/txn"
 	"nodedb.internal/services/base/dberr"
 	"nodedb.internal/services/schema/catalog"
+	"nodedb.internal/services/schema/plan"
+	"nodedb.internal/services/sql/lock"
 )
 
 const replicationRoleSetting = "session_replication_role"
@@ -71,7 +75,7 @@ func (x *execution) fireDeferredTriggers(ctx context.Context, b *block, all bool
 // by another one that the session assumes before it commits.
 func (x *execution) fireDeferredEvent(queue *trigger.Queue, e *txn.DeferredEvent) error {
 	v := &x.view
-	if c := v.snap.Collection(e.Table().ID); c != nil && c.Trigger(e.Trigger().ID) == nil {
+	if c := v.snap.Collection(e.Table().ID); c == nil || c.Trigger(e.Trigger().ID) == nil {
 		return nil // The transaction has dropped the trigger.
 	}
 	if before := v.as; e.Role != v.User() {
@@ -79,4 +83,64 @@ func (x *execution) fireDeferredEvent(queue *trigger.Queue, e *txn.DeferredEvent
 		defer func() { v.as, v.path = before, nil }()
 	}
 	return queue.Fire(e.Event)
+}
+
+// checkTablesNotInUse rejects DDL or TRUNCATE on a table that an enclosing statement uses, or that has
+// deferred trigger events. Their plans and rows describe the table as it was.
+func (x *execution) checkTablesNotInUse(p *physical.Prepared) (err error) {
+	if _, truncates := p.Root.(*physical.Truncate); !truncates && len(p.Changes) == 0 {
+		return nil
+	}
+	// These commands change the descriptor of a table, but not its columns or its rows.
+	keepsRows := slices.Contains([]string{"CREATE TRIGGER", "ALTER TRIGGER", "DROP TRIGGER", "DROP FUNCTION", "CREATE TABLE", "COMMENT"}, p.Command)
+	t, command := x.openTxn(), strings.Replace(p.Command, "TRUNCATE TABLE", "TRUNCATE", 1)
+	p.EachAltered(x.view.snap, func(id catalog.ID, _ lock.Mode) {
+		switch c := x.view.snap.Collection(id); {
+		case err != nil || c == nil:
+		case x.running.uses(x.view.snap, id):
+			err = dberr.New(dberr.ObjectInUse, "cannot %s \"%s\" because it is being used by active queries in this session", command, c.Name)
+		case !keepsRows && t != nil && t.HasDeferredEvents(id):
+			err = dberr.New(dberr.ObjectInUse, "cannot %s \"%s\" because it has pending trigger events", command, c.Name)
+		}
+	})
+	return err
+}
+
+// uses reports whether one of the enclosing statements uses a table, or can still reach it through
+// foreign keys. r may be nil.
+func (r *runningPlan) uses(snap *catalog.Snapshot, table catalog.ID) bool {
+	for ; r != nil; r = r.outer {
+		if slices.ContainsFunc(r.plan.Tables, func(t plan.Table) bool { return t.ID == table }) || reachedByKeys(snap, r.plan)[table] {
+			return true
+		}
+	}
+	return false
+}
+
+// reachedByKeys returns the tables that enforcing the foreign keys of a plan's writes may use: all
+// descendants of the tables whose keys it changes, and the parents of every table that is written.
+func reachedByKeys(snap *catalog.Snapshot, p *physical.Prepared) map[catalog.ID]bool {
+	reached := map[catalog.ID]bool{}
+	var todo []catalog.ID
+	for _, c := range p.Cascades {
+		todo = append(todo, c.Table)
+	}
+	for i := 0; i < len(todo); i++ {
+		for _, r := range snap.Referring(todo[i]) {
+			if !reached[r.Child.ID] {
+				reached[r.Child.ID], todo = true, append(todo, r.Child.ID)
+			}
+		}
+	}
+	for id, mode := range p.Modes {
+		if mode >= lock.RowExclusive {
+			todo = append(todo, id)
+		}
+	}
+	for _, id := range todo {
+		for i, c := 0, snap.Collection(id); c != nil && i < len(c.ForeignKeys); i++ {
+			reached[c.ForeignKeys[i].Parent] = true
+		}
+	}
+	return reached
 }

@@ -64,19 +64,15 @@ ALTER TABLE t RENAME a TO amount;
 ALTER TABLE t ENABLE REPLICA TRIGGER four;
 ALTER FUNCTION pass RENAME TO go_on;
 ALTER TABLE t ADD COLUMN serial serial;
---! multi
 SELECT tgname, tgrelid::regclass::text, tgfoid::regproc::text, tgtype, tgenabled, tgisinternal, tgconstraint <> 0, tgdeferrable, tginitdeferred,
   tgnargs, tgattr, tgargs, tgqual IS NULL, tgoldtable, tgnewtable, obj_description(oid, 'pg_trigger')
 FROM pg_trigger ORDER BY tgname;
---! end
 SELECT pg_get_triggerdef(oid), pg_get_triggerdef(oid, true) FROM pg_trigger ORDER BY tgname;
 SELECT conname, contype, condeferrable, condeferred, pg_get_constraintdef(oid) FROM pg_constraint WHERE contype = 't';
 SELECT relname, relhastriggers FROM pg_class WHERE relname IN ('t', 'v', 'm') ORDER BY relname;
---! multi
 SELECT trigger_name::text, event_manipulation::text, event_object_table::text, action_order::int, action_condition::text, action_statement::text,
   action_orientation::text, action_timing::text, action_reference_old_table::text, action_reference_new_table::text
 FROM information_schema.triggers ORDER BY 1, 2;
---! end
 SELECT trigger_name::text, event_object_column::text FROM information_schema.triggered_update_columns ORDER BY 1, 2;
 
 -- Dependencies.

@@ -1,12 +1,10 @@
 -- When triggers fire, and which rows they see. Statements that raise notices write one row, or the
 -- rows of a VALUES list, because the order of a scan differs between the servers.
---! multi
 CREATE FUNCTION say() RETURNS trigger LANGUAGE plpgsql AS $$
 BEGIN
   RAISE NOTICE '% % % % on %: % -> %', TG_NAME, TG_WHEN, TG_OP, TG_LEVEL, TG_TABLE_NAME, OLD, NEW;
   RETURN CASE WHEN TG_OP = 'DELETE' THEN OLD ELSE NEW END;
 END $$;
---! end
 CREATE FUNCTION skip() RETURNS trigger LANGUAGE plpgsql AS $$ BEGIN RETURN NULL; END $$;
 CREATE FUNCTION refuse() RETURNS trigger LANGUAGE plpgsql AS $$ BEGIN RAISE EXCEPTION 'refused by %', TG_NAME; END $$;
 CREATE TABLE t (id int PRIMARY KEY, a int DEFAULT 7, u text UNIQUE, twice int GENERATED ALWAYS AS (a * 2) STORED CHECK (twice < 1000));
@@ -33,13 +31,11 @@ INSERT INTO t (id) VALUES (30), (30) ON CONFLICT (id) DO UPDATE SET a = 1;
 INSERT INTO t (id) VALUES (1) ON CONFLICT (id) DO UPDATE SET u = 'f';
 
 -- MERGE, writes in WITH, COPY and TRUNCATE.
---! multi
 MERGE INTO t USING (VALUES (3, 'delete'), (6, 'update'), (7, 'insert')) v (id, what) ON t.id = v.id
 WHEN MATCHED AND what = 'delete' THEN DO NOTHING
 WHEN MATCHED AND what = 'never' THEN DELETE
 WHEN MATCHED THEN UPDATE SET a = 1
 WHEN NOT MATCHED AND what = 'never' THEN INSERT (id) VALUES (v.id);
---! end
 MERGE INTO t USING (VALUES (3)) v (id) ON t.id = v.id WHEN MATCHED THEN DELETE;
 MERGE INTO t USING (VALUES (3)) v (id) ON t.id = v.id WHEN NOT MATCHED THEN INSERT (id) VALUES (v.id);
 WITH w AS (INSERT INTO t (id) VALUES (40) RETURNING id) INSERT INTO t (id) SELECT id + 1 FROM w;
@@ -91,7 +87,6 @@ DROP TABLE t;
 
 -- A BEFORE trigger sees the earlier rows of its statement, also after it has caught an error.
 CREATE TABLE t (id int PRIMARY KEY, seen int, u int UNIQUE);
---! multi
 CREATE FUNCTION count_rows() RETURNS trigger LANGUAGE plpgsql AS $$
 BEGIN
   BEGIN
@@ -105,7 +100,6 @@ BEGIN
   SELECT count(*) INTO NEW.seen FROM t;
   RETURN NEW;
 END $$;
---! end
 CREATE TRIGGER count_rows BEFORE INSERT ON t FOR EACH ROW EXECUTE FUNCTION count_rows();
 INSERT INTO t (id, u) VALUES (1, 1), (2, 2), (3, 3);
 INSERT INTO t (id, u) VALUES (4, 4), (5, 4), (6, 6);
@@ -121,7 +115,6 @@ DROP TABLE t;
 -- A trigger or a function changes a row that its statement has yet to write.
 CREATE TABLE t (id int PRIMARY KEY, a int);
 INSERT INTO t VALUES (1, 0), (2, 0);
---! multi
 CREATE FUNCTION touch() RETURNS trigger LANGUAGE plpgsql AS $$
 BEGIN
   IF pg_trigger_depth() = 1 THEN
@@ -129,7 +122,6 @@ BEGIN
   END IF;
   RETURN coalesce(NEW, OLD);
 END $$;
---! end
 CREATE TRIGGER touch BEFORE UPDATE OR DELETE ON t FOR EACH ROW EXECUTE FUNCTION touch(other);
 UPDATE t SET a = a + 1;
 DELETE FROM t;
@@ -160,6 +152,15 @@ CREATE OR REPLACE TRIGGER ddl AFTER INSERT ON t FOR EACH ROW EXECUTE FUNCTION ru
 INSERT INTO t VALUES (9, 9);
 CREATE OR REPLACE TRIGGER ddl AFTER INSERT ON t EXECUTE FUNCTION run_argument('DROP TABLE t');
 INSERT INTO t VALUES (9, 9);
+DROP TABLE t;
+
+-- An AFTER TRUNCATE trigger gets the values of a restarted sequence.
+CREATE TABLE t (id serial PRIMARY KEY);
+INSERT INTO t VALUES (DEFAULT), (DEFAULT);
+CREATE TRIGGER refill AFTER TRUNCATE ON t EXECUTE FUNCTION run_argument('INSERT INTO t DEFAULT VALUES');
+TRUNCATE t RESTART IDENTITY;
+INSERT INTO t DEFAULT VALUES;
+SELECT * FROM t ORDER BY id;
 DROP TABLE t;
 
 -- pg_trigger_depth() stops a recursion.
@@ -200,14 +201,12 @@ DROP TRIGGER stop ON grandchild;
 DROP TRIGGER g ON grandchild;
 DROP TRIGGER c2 ON child;
 DROP TRIGGER p ON parent;
---! multi
 CREATE FUNCTION list() RETURNS trigger LANGUAGE plpgsql AS $$
 BEGIN
   IF TG_OP <> 'INSERT' THEN RAISE NOTICE '% old: %', TG_OP, (SELECT string_agg(o::text, ' ' ORDER BY o.id) FROM o); END IF;
   IF TG_OP <> 'DELETE' THEN RAISE NOTICE '% new: %', TG_OP, (SELECT string_agg(n::text, ' ' ORDER BY n.id) FROM n); END IF;
   RETURN NULL;
 END $$;
---! end
 CREATE TRIGGER ti AFTER INSERT ON child REFERENCING NEW TABLE n EXECUTE FUNCTION list();
 CREATE TRIGGER tu AFTER UPDATE ON child REFERENCING OLD TABLE AS o NEW TABLE AS n EXECUTE FUNCTION list();
 CREATE TRIGGER td AFTER DELETE ON child REFERENCING OLD TABLE o FOR EACH ROW EXECUTE FUNCTION list();
@@ -261,7 +260,6 @@ CREATE VIEW v AS SELECT id, sum(a) AS total FROM t GROUP BY id;
 CREATE VIEW above AS SELECT total AS amount, id FROM v WHERE total < 100 WITH CHECK OPTION;
 ALTER VIEW v ALTER total SET DEFAULT 42;
 INSERT INTO v VALUES (1, 1);
---! multi
 CREATE FUNCTION write_through() RETURNS trigger LANGUAGE plpgsql AS $$
 BEGIN
   IF NEW.total < 0 THEN RETURN NULL; END IF;
@@ -271,7 +269,6 @@ BEGIN
   INSERT INTO t VALUES (NEW.id, NEW.total);
   RETURN NEW;
 END $$;
---! end
 CREATE TRIGGER w INSTEAD OF INSERT OR UPDATE OR DELETE ON v FOR EACH ROW EXECUTE FUNCTION write_through();
 CREATE TRIGGER s AFTER INSERT OR UPDATE OR DELETE ON v EXECUTE FUNCTION say();
 INSERT INTO v VALUES (1, 1), (2, -2), (3, DEFAULT) RETURNING *;
@@ -293,7 +290,6 @@ DROP TABLE t CASCADE;
 
 -- Triggers that only assign columns of NEW.
 CREATE TABLE t (id serial PRIMARY KEY, code varchar(4), n int CHECK (n < 100), edits int DEFAULT 0, tenfold int GENERATED ALWAYS AS (n * 10) STORED);
---! multi
 CREATE FUNCTION tidy() RETURNS trigger LANGUAGE plpgsql AS $$
 BEGIN
   NEW.code := coalesce(upper(NEW.code), 'C' || NEW.id);
@@ -301,7 +297,6 @@ BEGIN
   NEW.n := NEW.n * 2;
   RETURN NEW;
 END $$;
---! end
 CREATE FUNCTION count_edit() RETURNS trigger LANGUAGE plpgsql AS $$ BEGIN NEW.edits = OLD.edits + 1; RETURN NEW; END $$;
 CREATE TRIGGER a BEFORE INSERT OR UPDATE OF n ON t FOR EACH ROW EXECUTE FUNCTION tidy();
 CREATE TRIGGER b BEFORE UPDATE ON t FOR EACH ROW WHEN (OLD.n IS DISTINCT FROM NEW.n) EXECUTE FUNCTION count_edit();
