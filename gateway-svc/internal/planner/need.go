@@ -182,9 +182,9 @@ func (b *binder) needToWrite(c *catalog.Collection, privilege catalog.Privileges
 		b.requirePrivilege(b.newRelationUse(c), privilege, ids...)
 		return
 	}
-	for _, u := range t.uses {
+	for k, u := range t.uses {
 		b.requirePrivilege(u, privilege, ids...)
-		for i := 0; u.Relation.View != nil && i < len(ids); i++ {
+		for i := 0; k < len(t.uses)-1 && i < len(ids); i++ {
 			ids[i] = u.Relation.View.Base[ids[i]-1]
 		}
 	}

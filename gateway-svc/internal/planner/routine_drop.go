@@ -94,7 +94,7 @@ func (b *binder) routineDropOf(routines, gone []catalog.ID) *routineDrop {
 	for known := -1; known < len(d.routines)+len(d.views); {
 		known = len(d.routines) + len(d.views)
 		for _, u := range uses {
-			if !slices.Contains(d.routines, u.Of) || u.Table.View != nil && u.Index == nil || slices.Contains(gone, u.Table.ID) ||
+			if !slices.Contains(d.routines, u.Of) || u.Table.View != nil && u.Index == nil && u.Trigger == nil || slices.Contains(gone, u.Table.ID) ||
 				slices.ContainsFunc(d.parts, func(o usertype.Use) bool { o.Of = u.Of; return o == u }) {
 				continue
 			}
