@@ -92,6 +92,9 @@ func (x *execution) runTruncate(ctx context.Context, s *ast.Truncate) error {
 // requireNoBlock rejects a command that PostgreSQL does not allow in a transaction block, including the
 // implicit block of a multi-statement query.
 func (x *execution) requireNoBlock(what string) error {
+	if x.nested != nil {
+		return dberr.New(dberr.ActiveTransaction, "%s cannot be executed from a function", what)
+	}
 	if x.block != nil {
 		return dberr.New(dberr.ActiveTransaction, "%s cannot run inside a transaction block", what)
 	}

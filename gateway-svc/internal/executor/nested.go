@@ -16,7 +16,6 @@ import (
 	"nodedb.internal/gateway-svc/internal/sql/ast"
 	"nodedb.internal/services/base/dberr"
 	"nodedb.internal/services/rpc/rpcclient"
-	"nodedb.internal/services/sql/expr"
 	"nodedb.internal/services/sql/sqlword"
 	"nodedb.internal/services/sql/value"
 )
@@ -204,11 +203,12 @@ func (s *plannedStatement) parse() (ast.Stmt, error) {
 }
 
 // Scalar implements interp.Statement.
-func (s *plannedStatement) Scalar() (expr.Func, *interp.Type) {
+func (s *plannedStatement) Scalar() interp.Scalar {
 	if s.entry == nil || s.entry.Plan.Scalar == nil {
-		return nil, nil
+		return interp.Scalar{}
 	}
-	return s.entry.Plan.Scalar, s.r.machine.TypeOf(s.entry.Plan.Columns[0].Type, 0)
+	p := s.entry.Plan
+	return interp.Scalar{Eval: p.Scalar, Integer: p.Integer, Type: s.r.machine.TypeOf(p.Columns[0].Type, 0)}
 }
 
 func (s *plannedStatement) rowType(p *physical.Prepared) *interp.Type {
@@ -263,7 +263,7 @@ func (s *plannedStatement) Run(vars *interp.Variables, res *interp.Result) error
 	return r.callProcedure(&r.c, p.Call, n.arguments, r.mayEnd && s.query.SQL != nil && !s.query.Program.IsSQL, res)
 }
 
-func (*utilityStatement) Scalar() (expr.Func, *interp.Type)                { return nil, nil }
+func (*utilityStatement) Scalar() interp.Scalar                            { return interp.Scalar{} }
 func (*utilityStatement) Describe(*interp.Variables) (*interp.Type, error) { return nil, nil }
 
 // Run implements interp.Statement.
@@ -331,7 +331,7 @@ func (r *routineRunner) checkUtility(q *interp.Query, stmt ast.Stmt) error {
 	return nil
 }
 
-func (*statementList) Scalar() (expr.Func, *interp.Type)                { return nil, nil }
+func (*statementList) Scalar() interp.Scalar                            { return interp.Scalar{} }
 func (*statementList) Describe(*interp.Variables) (*interp.Type, error) { return nil, nil }
 
 // Run runs the statements in order. The last one provides the result.

@@ -67,6 +67,8 @@ type Prepared struct {
 	// Scalar is set for an expression of a routine that needs no query. It computes the plan's only
 	// value, with all of the routine's variables as its parameters.
 	Scalar expr.Func
+	// Integer is a faster form of Scalar, or nil.
+	Integer expr.IntegerFunc
 	// Root produces the rows. It is nil for a statement that only changes the catalog.
 	Root Node
 	// Changes lists the statement's changes to the catalog, in order. It is nil if there are none.

@@ -51,7 +51,7 @@ func (b *binder) planScalar(x expr.Expr, offset int) (*physical.Prepared, error)
 	}
 	p := &physical.Prepared{}
 	if len(b.opt.Subqueries) == 0 {
-		if p.Scalar, err = b.compileOverVariables(x); err != nil {
+		if p.Scalar, p.Integer, err = b.compileOverVariables(x); err != nil {
 			return nil, err
 		}
 	}
@@ -63,7 +63,7 @@ func (b *binder) planScalar(x expr.Expr, offset int) (*physical.Prepared, error)
 }
 
 // compileOverVariables compiles x so that its parameters are the routine's variables by slot.
-func (b *binder) compileOverVariables(x expr.Expr) (expr.Func, error) {
+func (b *binder) compileOverVariables(x expr.Expr) (expr.Func, expr.IntegerFunc, error) {
 	x, err := expr.Rewrite(x, func(x expr.Expr) (expr.Expr, error) {
 		p, ok := x.(*expr.Param)
 		if !ok {
@@ -76,9 +76,13 @@ func (b *binder) compileOverVariables(x expr.Expr) (expr.Func, error) {
 		return &expr.Field{X: &expr.Param{Index: ref.Slot, Typ: b.Variables.Types[ref.Slot].Type}, Index: ref.Field, Typ: p.Typ}, nil
 	})
 	if err != nil {
-		return nil, err
+		return nil, nil, err
 	}
-	return expr.Compile(x)
+	f, err := expr.Compile(x)
+	if err != nil {
+		return nil, nil, err
+	}
+	return f, expr.CompileInteger(x), nil
 }
 
 // planPartialAssignment plans the new value of a variable of which a statement assigns one element

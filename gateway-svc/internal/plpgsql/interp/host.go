@@ -63,12 +63,18 @@ type Variables struct {
 // Statement is a prepared Query. It is valid for the environment and the types of variables with
 // which it was prepared.
 type Statement interface {
-	// Scalar returns the compiled form of an expression that needs no query, or nil. The function
-	// reads Variables.Values as its parameters.
-	Scalar() (expr.Func, *Type)
+	// Scalar returns the compiled form of an expression that needs no query. Otherwise its Eval is nil.
+	Scalar() Scalar
 	// Describe returns the type of the rows without running the statement, or nil if there are none.
 	Describe(*Variables) (*Type, error)
 	Run(*Variables, *Result) error
+}
+
+// Scalar is a compiled expression whose parameters are Variables.Values.
+type Scalar struct {
+	Eval    expr.Func
+	Integer expr.IntegerFunc // may be nil
+	Type    *Type
 }
 
 // Result receives the outcome of a statement.

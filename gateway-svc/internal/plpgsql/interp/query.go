@@ -7,7 +7,6 @@ import (
 	"nodedb.internal/gateway-svc/internal/plpgsql/syntax"
 	"nodedb.internal/gateway-svc/internal/sql/ast"
 	"nodedb.internal/services/base/dberr"
-	"nodedb.internal/services/sql/expr"
 	"nodedb.internal/services/sql/value"
 )
 
@@ -17,9 +16,7 @@ type site struct {
 	types       []*Type // of SQL.Uses, when the fragment was prepared
 	query       *Query
 	stmt        Statement
-	// scalar is set if the fragment needs no query. Its result has the type result.
-	scalar expr.Func
-	result *Type
+	Scalar
 }
 
 // prepare returns the site of a fragment, prepared for the current environment and variables.
@@ -44,7 +41,7 @@ func (f *frame) prepare(q *syntax.SQL, limit int, partial *syntax.Target) (*site
 	for _, v := range q.Uses {
 		s.types = append(s.types, f.Types[v.Slot])
 	}
-	s.scalar, s.result = stmt.Scalar()
+	s.Scalar = stmt.Scalar()
 	return s, nil
 }
 
@@ -126,20 +123,27 @@ func (f *frame) eval(q *syntax.SQL) (value.Value, *Type, error) {
 	if v := q.Variable; v != nil {
 		return f.Values[v.Slot], f.Types[v.Slot], nil
 	}
-	return f.evalFor(q, nil)
-}
-
-// evalFor evaluates an expression or the right side of an assignment; see Query.Partial.
-func (f *frame) evalFor(q *syntax.SQL, partial *syntax.Target) (value.Value, *Type, error) {
-	s, err := f.prepare(q, 2, partial)
+	s, err := f.prepare(q, exprLimit, nil)
 	if err != nil {
 		return value.Value{}, nil, err
 	}
-	if s.scalar == nil {
+	return f.evalSite(s)
+}
+
+// exprLimit is enough rows to find out that an expression has too many.
+const exprLimit = 2
+
+// evalSite evaluates a prepared expression, or the right side of an assignment.
+func (f *frame) evalSite(s *site) (value.Value, *Type, error) {
+	t := s.Type // A recursive call may prepare the site again.
+	if s.Integer != nil {
+		if n, ok := s.Integer(f.Values); ok {
+			return value.NewInt(t.Kind, n), t, nil
+		}
+	} else if s.Eval == nil {
 		return f.evalQuery(s.query, s.stmt)
 	}
-	t := s.result // A recursive call may prepare the site again.
-	v, err := s.scalar(f.m.C, nil, 0)
+	v, err := s.Eval(f.m.C, nil, 0)
 	return v, t, err
 }
 
@@ -173,6 +177,17 @@ func (f *frame) evalAs(q *syntax.SQL, want *Type) (value.Value, error) {
 }
 
 func (f *frame) evalCondition(q *syntax.SQL) (bool, error) {
+	if q.Variable == nil {
+		s, err := f.prepare(q, exprLimit, nil)
+		if err != nil {
+			return false, err
+		}
+		if s.Integer != nil && s.Type.Kind == value.Bool {
+			if n, ok := s.Integer(f.Values); ok {
+				return n != 0, nil
+			}
+		}
+	}
 	v, err := f.evalAs(q, boolType)
 	return v.IsTrue(), err
 }
@@ -191,7 +206,18 @@ func (f *frame) runAssign(s *syntax.Assign) error {
 	if s.Partial {
 		partial = &s.Target
 	}
-	v, t, err := f.evalFor(s.Value, partial)
+	site, err := f.prepare(s.Value, exprLimit, partial)
+	if err != nil {
+		return err
+	}
+	// An integer that already has the type of its variable needs no check and takes no memory.
+	if slot := s.Target.Var.Slot; site.Integer != nil && site.Type.Kind == f.declared[slot].Kind && f.declared[slot].Domain == 0 && s.Target.Field == "" {
+		if n, ok := site.Integer(f.Values); ok {
+			f.Values[slot] = value.NewInt(site.Type.Kind, n)
+			return nil
+		}
+	}
+	v, t, err := f.evalSite(site)
 	if err != nil {
 		return err
 	}
