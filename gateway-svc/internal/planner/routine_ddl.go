@@ -277,6 +277,7 @@ func (b *binder) createOrReplace(p *physical.Prepared, r *catalog.Routine, repla
 	if err := cmp.Or(b.authorizer().OwnsRoutine(old), routinedef.CheckReplacement(old, r, b.displayRoutine(old))); err != nil {
 		return err
 	}
+	putRoutine(p, r) // The key of the record follows the ID.
 	return b.checkExpansionsUnchanged(r)
 }
 
