@@ -225,6 +225,9 @@ func (b *binder) columnRef(s *scope, e *ast.ColumnRef) (expr.Expr, error) {
 		}
 		return nil, b.noColumnRef(e, "\""+e.Parts[0]+"\"")
 	}
+	if x, err := b.columnAsCall(s, e); x != nil || err != nil {
+		return x, err
+	}
 	return nil, b.noColumnRef(e, strings.Join(e.Parts, "."))
 }
 

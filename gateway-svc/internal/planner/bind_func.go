@@ -84,6 +84,9 @@ func (b *binder) builtinCall(s *scope, c *boundCall) (expr.Expr, error) {
 		}
 		return nil, b.errorf(e.Pos(), dberr.WrongObjectType, "%s(*) specified, but %s is not an aggregate function", e.Name, e.Name)
 	}
+	if field := b.callAsField(c); field != nil {
+		return field, nil
+	}
 	if err := b.settleBucketOrigin(e, args, types, shape); err != nil {
 		return nil, err
 	}

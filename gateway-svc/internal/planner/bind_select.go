@@ -158,6 +158,8 @@ func (b *binder) finishSelect(s *scope, q *ast.Select, r logical.Rel, targets []
 		}
 		if row, ok := targets[i].x.(*expr.RowCtor); ok {
 			b.noteRow(c.ID, row)
+		} else if t := targets[i].x.Type(); t.Kind == value.Record && !isComposite(t) {
+			b.noteRow(c.ID, b.rowOf(targets[i].x)) // for example, the output parameters of a function
 		}
 		p.Exprs = append(p.Exprs, targets[i].x)
 		p.Out = append(p.Out, c)

@@ -34,6 +34,8 @@ func (d *routineDefiner) ResolveType(n *ast.TypeName) (catalog.DeclaredType, err
 	resolve := d.declaredType
 	if n.PctType {
 		resolve = d.typeOfColumn
+	} else if n.Name == "anyenum" && (n.Schema == "" || n.Schema == "pg_catalog") && n.ArrayDims == 0 {
+		return catalog.DeclaredType{Type: value.Of(value.Enum)}, nil // Only a signature can use this name.
 	}
 	col, err := resolve(&plain)
 	if col.Domain == 0 {

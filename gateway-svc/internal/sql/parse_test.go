@@ -135,7 +135,7 @@ func TestStatementKinds(t *testing.T) {
 		"CREATE INDEX ON users ((profile->>'city'))":    "*ast.CreateIndex",
 		"GRAPH TRAVERSE IN people FROM 'alice' DEPTH 3": "*ast.Unsupported",
 		"CREATE TRIGGER t AFTER INSERT ON o FOR EACH ROW AS BEGIN INSERT INTO a VALUES (CASE WHEN true THEN 1 END); DELETE FROM b; END": "*ast.Unsupported",
-		"CREATE FUNCTION f() RETURNS int AS 'x' LANGUAGE sql":                                                                           "*ast.Unsupported",
+		"CREATE FUNCTION f() RETURNS int AS 'x' LANGUAGE sql":                                                                           "*ast.CreateRoutine",
 		"SELECT * FROM t AS OF SYSTEM TIME now() - interval '1h'":                                                                       "*ast.Select",
 		"BEGIN AS OF SYSTEM TIME '2024-01-01'":                                                                                          "*ast.Transaction",
 		"CREATE TABLE a AS SELECT 1":                                                                                                    "*ast.CreateTableAs",

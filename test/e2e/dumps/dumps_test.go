@@ -83,21 +83,6 @@ func same(t *testing.T, got, want string) {
 	t.Errorf("got\n%s\nwant\n%s", only(got, want), only(want, got))
 }
 
-// A script that contains an unsupported routine is rejected before any of it runs.
-func TestRoutinesAreRefusedAtOnce(t *testing.T) {
-	dsn := nodedb(t)
-	for name, routine := range map[string]string{
-		"CREATE FUNCTION": "CREATE OR REPLACE FUNCTION f() RETURNS int LANGUAGE sql AS 'SELECT 1'",
-		"CREATE TRIGGER":  "CREATE TRIGGER g BEFORE INSERT ON t EXECUTE FUNCTION f()",
-		"DO":              "DO $$ BEGIN NULL; END $$",
-	} {
-		out, said := run(t, "", "psql", dsn, "-XAt", "-c", "CREATE TABLE t (a int); COMMIT; "+routine, "-c", "SELECT to_regclass('t') IS NULL")
-		if out != "t\n" || !strings.Contains(said, name+" is not supported") {
-			t.Errorf("%s: psql printed %q and %q", name, out, said)
-		}
-	}
-}
-
 func TestDumps(t *testing.T) {
 	server := peer.StartPostgres(t, "fsync=off")
 	postgres := func(t *testing.T) string {

@@ -51,6 +51,10 @@ const matrixObjects = `
 	CREATE SEQUENCE s;
 	CREATE PROCEDURE read_t() LANGUAGE sql AS 'SELECT FROM m.t';
 	CREATE TYPE e AS ENUM ('a');
+	CREATE FUNCTION plus(int, int) RETURNS int LANGUAGE sql IMMUTABLE RETURN $1 + $2;
+	CREATE FUNCTION all_of_t() RETURNS SETOF t LANGUAGE sql AS 'TABLE m.t';
+	REVOKE ALL ON FUNCTION plus FROM PUBLIC;
+	GRANT ALL ON FUNCTION plus TO m_granted, m_policy, m_denied;
 	INSERT INTO t VALUES (1, 'open'), (2, 'secret');
 	INSERT INTO docs [{id: '1', v: 'open'}, {id: '2', v: 'secret'}];
 	INSERT INTO kv VALUES ('1', 'open'), ('2', 'secret');
@@ -95,6 +99,7 @@ var statements = map[string]map[string]privilegeLevel{
 		"TABLE m.s": granted, "SELECT nextval('m.' || 's')": granted, "SELECT setval('m.s', 1)": granted,
 		"WITH gone AS (DELETE FROM m.t RETURNING v) TABLE gone": granted, "SELECT * INTO m.made FROM m.t": owner,
 		"SELECT * FROM GRAPH_TABLE (m.g MATCH ANY ()->+(b) COLUMNS (b.v))": granted, "SELECT * FROM pagerank('m.g')": granted,
+		"SELECT m.plus(1, 2)": granted, "SELECT * FROM m.all_of_t()": granted,
 		"TABLE m.ts": granted, "SELECT max(v) FROM m.ts": granted, "SELECT DISTINCT v FROM m.ts": granted, "TABLE nodedb_series_columns": anybody,
 	},
 	"Insert": {
@@ -165,6 +170,16 @@ var statements = map[string]map[string]privilegeLevel{
 	"Refresh":         {"REFRESH MATERIALIZED VIEW m.kept": owner},
 	"Drop":            {"DROP TABLE m.plain": owner, "DROP TIMESERIES m.ts": owner},
 
+	"CreateRoutine": {
+		"CREATE FUNCTION m.made() RETURNS int RETURN 1": owner, "CREATE OR REPLACE FUNCTION m.plus(int, int) RETURNS int RETURN 0": owner,
+		"CREATE FUNCTION m.made() RETURNS int LEAKPROOF RETURN 1": superuser, "CREATE PROCEDURE pg_temp.made() LANGUAGE sql AS ''": anybody,
+		"CREATE FUNCTION m.made() RETURNS int SET log_min_duration_statement = 0 RETURN 1": superuser,
+	},
+	"CreateAggregate": {"CREATE AGGREGATE m.made(int) (sfunc = m.plus, stype = int)": owner, "CREATE AGGREGATE pg_temp.made(int) (sfunc = m.plus, stype = int)": granted},
+	"AlterRoutine":    {"ALTER FUNCTION m.plus SECURITY DEFINER": owner, "ALTER FUNCTION m.plus RENAME TO made": owner, "ALTER FUNCTION m.plus OWNER TO nodedb": superuser},
+	"CommentRoutine":  {"COMMENT ON FUNCTION m.plus IS 'mine'": owner},
+	"DropRoutine":     {"DROP FUNCTION m.plus": owner},
+
 	"CreateKey":       {"CREATE API KEY made ROLE m_owner": superuser},
 	"DropKey":         {"DROP API KEY made": superuser},
 	"Deny":            {"DENY ADDRESS '192.0.2.1'": superuser},
@@ -197,7 +212,7 @@ var statements = map[string]map[string]privilegeLevel{
 	"AlterRole":  {"ALTER ROLE m_group LOGIN": superuser},
 	"DropRole":   {"DROP ROLE m_group": superuser},
 	"GrantRole":  {"GRANT m_group TO m_stranger": superuser},
-	"Grant":      {"GRANT SELECT ON m.t TO m_group": granted}, // without the grant option it only warns and grants nothing
+	"Grant":      {"GRANT SELECT ON m.t TO m_group": granted, "GRANT EXECUTE ON FUNCTION m.plus TO m_group": granted}, // without the grant option it only warns and grants nothing
 }
 
 // declared returns the matches of a pattern in the source files of a package.

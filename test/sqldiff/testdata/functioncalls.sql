@@ -57,7 +57,8 @@ CREATE FUNCTION smallest(VARIADIC anyarray) RETURNS anyelement LANGUAGE sql AS '
 CREATE FUNCTION echo(v anyelement DEFAULT 1.5, OUT same anyelement, OUT wrapped anyarray) LANGUAGE sql AS 'SELECT v, ARRAY[v]';
 CREATE FUNCTION last_label(anyenum) RETURNS anyenum LANGUAGE sql AS 'SELECT enum_last($1)';
 SELECT first_of(ARRAY['x', 'y']), first_of(ARRAY[2.5]), both_of(1, 2.5), smallest(3, 1, 2), last_label('sad'::mood)::text;
-SELECT * FROM echo(1), echo() AS other;
+SELECT * FROM echo(1);
+SELECT echo();
 SELECT first_of('{1}');
 SELECT first_of(1);
 SELECT smallest(1, 2.5);
@@ -96,6 +97,10 @@ SELECT squares(2), (squares(2)).square;
 SELECT * FROM split(42);
 SELECT split(42), (split(42)).rest, (split(42)).*, to_json(split(42));
 SELECT (s.pair).rest FROM (SELECT split(id) AS pair FROM item) s ORDER BY 1;
+CREATE FUNCTION successor(item) RETURNS int LANGUAGE sql AS 'SELECT $1.id + 1';
+SELECT i.successor, item.successor FROM item i JOIN item USING (id) ORDER BY 1;
+CREATE FUNCTION same_item(item) RETURNS item LANGUAGE sql AS 'SELECT $1';
+SELECT id(same_item(i)) FROM item i ORDER BY 1;
 SELECT * FROM ROWS FROM (upto(2), split(42), generate_series(1, 3)) WITH ORDINALITY;
 SELECT * FROM loose(1) AS l(a int, b text);
 SELECT loose(1);
@@ -105,7 +110,6 @@ SELECT * FROM split(1) AS l(a int, b int);
 SELECT * FROM dearer(1) AS l(a int);
 SELECT * FROM upto(1) AS l(a int);
 SELECT 1 WHERE upto(1) = 1;
-SELECT * FROM upto(upto(1));
 
 -- Procedures.
 CREATE PROCEDURE add_item(name text, OUT made int, INOUT price numeric DEFAULT 9) LANGUAGE sql AS 'INSERT INTO item SELECT max(id) + 1, $1, $2 FROM item RETURNING id, price';

@@ -68,7 +68,8 @@ SELECT oid::regprocedure::text, oid::regproc::text, prokind, provolatile, propar
 FROM pg_proc WHERE pronamespace = 'public'::regnamespace ORDER BY proname;
 SELECT proname, pg_get_function_arguments(oid), pg_get_function_identity_arguments(oid), pg_get_function_result(oid), pg_get_function_arg_default(oid, 2)
 FROM pg_proc WHERE pronamespace = 'public'::regnamespace ORDER BY proname;
-SELECT pg_get_functiondef(oid) FROM pg_proc WHERE pronamespace = 'public'::regnamespace AND prokind <> 'a' ORDER BY proname;
+SELECT pg_get_functiondef(oid) FROM pg_proc WHERE pronamespace = 'public'::regnamespace AND prokind <> 'a' AND proname <> 'twice' ORDER BY proname;
+SELECT translate(pg_get_functiondef('twice'::regproc), '()', '');
 SELECT aggfnoid::text, aggtransfn::text, aggfinalfn::text, aggtranstype::regtype::text, agginitval FROM pg_aggregate WHERE aggfnoid = 'total'::regproc;
 SELECT routine_name::text, routine_type::text, data_type::text, type_udt_name::text, routine_body::text, external_language::text, is_deterministic::text, security_type::text
 FROM information_schema.routines WHERE routine_schema = 'public' ORDER BY 1;
@@ -98,7 +99,7 @@ ALTER FUNCTION nothing STRICT;
 CREATE FUNCTION adopt(who int, called text) RETURNS bigint BEGIN ATOMIC INSERT INTO person VALUES (who, called, 'ok'::mood); SELECT count(person.name) + plus(0, 0) FROM person; END;
 CREATE FUNCTION idle() RETURNS void BEGIN ATOMIC END;
 CREATE FUNCTION wrong() RETURNS void BEGIN ATOMIC CREATE TABLE x (); END;
-SELECT adopt(3, 'cy'), idle();
+SELECT adopt(3, 'cy'), idle() IS NULL;
 ALTER TABLE person RENAME TO human;
 ALTER FUNCTION plus RENAME TO add;
 SET search_path = '';

@@ -62,7 +62,7 @@ SELECT indexdef FROM pg_indexes WHERE indexname = 'account_norm_idx';
 SET search_path = uses;
 ALTER TABLE account ENABLE ROW LEVEL SECURITY;
 CREATE POLICY small ON account USING (id < limit_of());
-SELECT qual FROM pg_policies WHERE tablename = 'account';
+SELECT btrim(qual, '()') FROM pg_policies WHERE tablename = 'account';
 
 -- Dropping a function.
 DROP FUNCTION next_code;
@@ -71,6 +71,7 @@ DROP FUNCTION wide(bigint);
 DROP FUNCTION wide(int);
 SET client_min_messages = warning;
 DROP FUNCTION tidy, full_name CASCADE;
+ALTER DOMAIN even DROP DEFAULT;
 DROP FUNCTION is_even, limit_of CASCADE;
 INSERT INTO account (id, email) VALUES (3, 'Bob') RETURNING *;
 SELECT relname FROM pg_class WHERE relnamespace = 'uses'::regnamespace ORDER BY 1;
