@@ -183,10 +183,6 @@ func (m *rowGenerator) ruleDependencies(c *catalog.Collection) (err error) {
 	if c.View == nil || c.IsGraph() {
 		return nil
 	}
-	err = m.emitRow(cols{
-		"classid": classOID, "objid": c.ID, "refclassid": m.t.of.mustTable("pg_namespace").id,
-		"refobjid": namespaceOID(m.v.Snapshot, c.Schema), "deptype": "n",
-	})
 	on := func(class int, id catalog.ID, column uint32, kind string) {
 		if err == nil {
 			err = m.emitRow(cols{"classid": rewriteOID, "objid": c.ID, "refclassid": class, "refobjid": id, "refobjsubid": column, "deptype": kind})

@@ -22,7 +22,13 @@ const settleGrace = 2 * time.Second
 // writeSingleShard executes an autocommit statement that is a single request to one shard. If the response is
 // lost, it asks the shard for the outcome. If the shard has not executed the request, it guarantees
 // that it never will, and the request is sent again.
-func (x *Stmt) writeSingleShard(ctx context.Context, p *router.Part, params []value.Value, sink func(*value.Batch) error) (int64, error) {
+func (x *Stmt) writeSingleShard(ctx context.Context, p *router.Part, params []value.Value, sink func(*value.Batch) error) (_ int64, err error) {
+	defer func() {
+		// The shard commits by itself, so a panic on this side does not undo the write.
+		if recovered := recover(); recovered != nil {
+			err = errUnknown(panics.Capture(recovered).Err())
+		}
+	}()
 	if s := x.s.Resolved; s != nil {
 		return s.replay(sink)
 	}

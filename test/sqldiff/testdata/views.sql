@@ -221,3 +221,6 @@ SELECT *, (SELECT max(n) FROM vlock o WHERE o.id = v.id) FROM vlock v
 SELECT * FROM (SELECT id, (SELECT max(n) FROM vlock o WHERE o.id = v.id) FROM vlock v) s FOR UPDATE;
 SELECT * FROM vlock, (SELECT 1 UNION ALL SELECT 2) s FOR UPDATE;
 DROP TABLE vlock CASCADE;
+CREATE VIEW depends_on_schema AS SELECT 1 AS one;
+SELECT count(*) FROM pg_depend WHERE classid = 'pg_class'::regclass AND objid = 'depends_on_schema'::regclass AND refclassid = 'pg_namespace'::regclass;
+DROP VIEW depends_on_schema;
