@@ -16,7 +16,7 @@ run: ## start NodeDB on 127.0.0.1:6432, data in ./nodedb-data
 	@$(compile)
 	@exec bin/nodedb start
 
-test: ## run all tests, and a sample of the long ones; needs only Go
+test: ## run the quick tests; make ci runs all of them; needs only Go
 	@.ci/peers
 	.ci/test -timeout 10m
 

@@ -11,6 +11,7 @@ import (
 	"time"
 
 	"nodedb.internal/embedded"
+	"nodedb.internal/services/testkit/length"
 )
 
 // makeData returns a data directory with a few rows, after a clean shutdown or a kill.
@@ -86,6 +87,7 @@ func listing(t *testing.T, dir string) string {
 
 // For each kind of file, the check names the file when one byte is flipped or the file is removed.
 func TestLogCheckNamesWhatIsDamaged(t *testing.T) {
+	length.Long(t)
 	dir := makeData(t, false)
 	// with returns the newest file that matches pattern and contains text.
 	with := func(pattern, text string) string {

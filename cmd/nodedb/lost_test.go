@@ -5,6 +5,8 @@ import (
 	"path/filepath"
 	"strings"
 	"testing"
+
+	"nodedb.internal/services/testkit/length"
 )
 
 // If a required file is missing, startup names it, gives advice, and exits with the code for
@@ -32,6 +34,7 @@ func TestLostFilesAreNamed(t *testing.T) {
 // If the first start is killed right after it creates any of these files, the next start still
 // succeeds.
 func TestAKilledFirstStartIsRepeated(t *testing.T) {
+	length.Long(t)
 	for _, name := range []string{
 		"LOCK", "identity", "meta", "meta/log/state", "storage/log/state", "meta/catalog.db", "meta.exists",
 		"storage/state", "storage/state/LOCK", "storage.exists", "password",

@@ -8,9 +8,11 @@ import (
 	"testing"
 
 	"nodedb.internal/services/cluster/swim/sim"
+	"nodedb.internal/services/testkit/length"
 )
 
 func TestSwimSim(t *testing.T) {
+	length.Long(t)
 	dir := t.TempDir()
 	page, err := os.ReadFile(filepath.Join("..", "..", "docs", "internals", "swim.md"))
 	if err != nil {

@@ -17,6 +17,7 @@ import (
 	"nodedb.internal/services/rpc/pki"
 	"nodedb.internal/services/rpc/rpcclient"
 	"nodedb.internal/services/schema/catalog"
+	"nodedb.internal/services/testkit/length"
 	"nodedb.internal/services/testkit/memnet"
 )
 
@@ -229,6 +230,7 @@ func await(t *testing.T, m rpcclient.Membership, ok func(*catalog.Snapshot) bool
 // Timestamps increase strictly across leader changes. A partitioned leader that does not know it
 // was deposed issues none.
 func TestTimestampsRiseOverLeaders(t *testing.T) {
+	length.Long(t)
 	g := newGroup(t, membership.Config{}, "m1", "m2", "m3")
 	for _, n := range g.names {
 		g.start(n)
@@ -292,6 +294,7 @@ func TestTimestampsRiseOverLeaders(t *testing.T) {
 // A member that was removed or partitioned from the leader disconnects its watchers, so they learn
 // of new tables from another member.
 func TestWatchersLeaveAMemberThatHearsNothing(t *testing.T) {
+	length.Long(t)
 	g := newGroup(t, membership.Config{}, "m1", "m2", "m3", "m4", "m5")
 	for _, n := range g.names {
 		g.start(n)

@@ -14,6 +14,7 @@ import (
 	"nodedb.internal/services/rpc/wire"
 	"nodedb.internal/services/schema/catalog"
 	"nodedb.internal/services/sql/value"
+	"nodedb.internal/services/testkit/length"
 )
 
 // shards simulates the shards' Raft groups as placement sees them. Requests fail at random, before
@@ -86,6 +87,7 @@ func (d directory) Storage(node string) rpcclient.Storage { return replica{d.sha
 // Shards gain their replicas when storage processes join, despite metadata leader changes and
 // failed requests. The catalog never lists a replica that has no vote.
 func TestShardsGainReplicasOverFailures(t *testing.T) {
+	length.Long(t)
 	sh := &shards{t: t, rng: rand.New(rand.NewPCG(1, 9)), at: map[uint32]map[string]bool{}}
 	for i := range 3 {
 		sh.at[uint32(i+1)] = map[string]bool{"s0": true}

@@ -6,10 +6,13 @@ import (
 	"testing"
 
 	"github.com/jackc/pgx/v5/pgconn"
+
+	"nodedb.internal/services/testkit/length"
 )
 
 // A BEGIN that is sent to a gateway that has just gone opens its transaction at another one.
 func TestBeginIsRetriedAtAnotherGateway(t *testing.T) {
+	length.Long(t)
 	t.Parallel()
 	if testing.Short() {
 		t.Skip("starts a cluster")

@@ -6,6 +6,8 @@ import (
 	"testing"
 
 	"github.com/jackc/pgx/v5"
+
+	"nodedb.internal/services/testkit/length"
 )
 
 // A cluster of separate processes keeps serving its data when any process is restarted.
@@ -39,6 +41,7 @@ func TestClusterServes(t *testing.T) {
 
 // A schema change or a new user is immediately visible through every gateway and frontend.
 func TestChangesAreSeenEverywhere(t *testing.T) {
+	length.Long(t)
 	t.Parallel()
 	if testing.Short() {
 		t.Skip("starts a cluster")

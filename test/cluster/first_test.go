@@ -128,6 +128,7 @@ func want(t *testing.T, p *Process, n int) {
 // Three nodes with all services, started with the commands in the manual, form a cluster that
 // survives the loss of any one of them.
 func TestThreeNodesAreACluster(t *testing.T) {
+	length.Long(t)
 	t.Parallel()
 	if testing.Short() {
 		t.Skip("starts a cluster")

@@ -11,11 +11,13 @@ import (
 	"github.com/coder/websocket"
 
 	"nodedb.internal/services/rpc/rpcclient"
+	"nodedb.internal/services/testkit/length"
 )
 
 // Tokens, idempotency keys, notifications, API keys and denials are shared by all frontends of a
 // cluster.
 func TestHTTPAtTwoFrontends(t *testing.T) {
+	length.Long(t)
 	c := Start(t, Config{Frontends: 2})
 	var at []string
 	for _, p := range c.Of(Frontend) {

@@ -11,6 +11,7 @@ import (
 	"time"
 
 	"nodedb.internal/services/rpc/rpcclient"
+	"nodedb.internal/services/testkit/length"
 	"nodedb.internal/services/testkit/peer"
 )
 
@@ -86,6 +87,7 @@ func firstToken(t *testing.T, c *Cluster) string {
 
 // Every cluster command in the manual works as described.
 func TestDocumentedCommandsOperateACluster(t *testing.T) {
+	length.Long(t)
 	t.Parallel()
 	if testing.Short() {
 		t.Skip("starts a cluster")

@@ -20,6 +20,7 @@ import (
 // Shards that were created with a single storage process gain replicas when more processes join,
 // and then survive the loss of the first.
 func TestShardsGainReplicasWhenStorageJoins(t *testing.T) {
+	length.Long(t)
 	t.Parallel()
 	if testing.Short() {
 		t.Skip("starts a cluster")

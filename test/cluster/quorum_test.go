@@ -131,6 +131,7 @@ func TestLostMetadataQuorum(t *testing.T) {
 
 // Every kind of statement fails in time while its shard has no quorum.
 func TestLostShardQuorum(t *testing.T) {
+	length.Long(t)
 	t.Parallel()
 	ctx, c, pool := startWithTable(t, Config{})
 	c.AwaitShards(func(s rpcclient.ShardStatus) bool { return len(s.Replicas) == 3 })
@@ -148,6 +149,7 @@ func TestLostShardQuorum(t *testing.T) {
 
 // Nodes that advertise IP addresses find each other through --join after all have moved.
 func TestNodesFindEachOtherAtNewAddresses(t *testing.T) {
+	length.Long(t)
 	t.Parallel()
 	host := func(i int) string { return fmt.Sprintf("127.0.0.%d", 11+i) }
 	if l, err := net.Listen("tcp", host(0)+":0"); err != nil || l.Close() != nil || clusterMode(t) == containers {

@@ -220,6 +220,7 @@ func restartAll(ctx context.Context, c *Cluster, rounds int, span time.Duration)
 // A graceful rolling restart fails no statement and no short transaction, and no client loses its
 // connection. The test logs latencies but does not check them.
 func TestRollingRestartFailsNothing(t *testing.T) {
+	length.Long(t)
 	if testing.Short() {
 		t.Skip("starts a cluster")
 	}

@@ -48,6 +48,7 @@ var targets = []target{
 // Clients keep their connections, see no anomalies and lose no acknowledged writes when any one
 // process other than a frontend fails, including during shard splits.
 func TestHistoriesUnderFaults(t *testing.T) {
+	length.Long(t)
 	h := underFaults(t, cluster.Config{Members: 3, Gateways: 2, Shards: 8}, targets)
 	if h.stats.broken > 0 {
 		t.Error("clients lost their connections")

@@ -68,6 +68,7 @@ func TestCheckersFindFlaws(t *testing.T) {
 // A server that is killed and restarted keeps all acknowledged writes, and its clients see no
 // anomalies.
 func TestHistoriesUnderKills(t *testing.T) {
+	length.Long(t)
 	kills := length.Setting(t, "NODEDB_TEST_KILLS", length.Of(3, 3, 200))
 	between := duration(t) / time.Duration(kills+1)
 	dir, addr := t.TempDir(), freeAddr(t)

@@ -109,6 +109,7 @@ var noticedAt = map[Rule]uint64{
 
 // Every rule is necessary: when it is broken, some seed detects an invariant violation.
 func TestPlantedBugs(t *testing.T) {
+	length.Long(t)
 	for _, rule := range Rules() {
 		t.Run(rule.String(), func(t *testing.T) {
 			if r := Run(noticedAt[rule], rule, false); r.Err != nil {

@@ -14,6 +14,7 @@ import (
 	"github.com/jackc/pgx/v5/pgconn"
 
 	"nodedb.internal/embedded"
+	"nodedb.internal/services/testkit/length"
 	"nodedb.internal/services/testkit/peer"
 )
 
@@ -27,6 +28,7 @@ func TestExamplesOfEachPage(t *testing.T) {
 // A reader may also follow the README and then the whole manual on one database, so no page may
 // leave anything behind that breaks a later one.
 func TestExamplesInReadingOrder(t *testing.T) {
+	length.Long(t)
 	db := startDatabase(t)
 	for _, p := range pagesWithExamples(t) {
 		t.Run(p.path, func(t *testing.T) { runExamples(t, db, p) })

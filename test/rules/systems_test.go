@@ -9,11 +9,14 @@ import (
 	"testing"
 
 	loader "golang.org/x/tools/go/packages"
+
+	"nodedb.internal/services/testkit/length"
 )
 
 // TestOtherSystemsCompile type-checks all user-facing code for other operating systems, which is
 // cheaper than compiling it.
 func TestOtherSystemsCompile(t *testing.T) {
+	length.Long(t)
 	for _, system := range []string{"darwin", "freebsd"} {
 		ps, err := loader.Load(&loader.Config{
 			Dir: root(t), ParseFile: parseOurs(root(t)),

@@ -16,6 +16,7 @@ import (
 	"github.com/jackc/pgx/v5/pgconn"
 
 	"nodedb.internal/embedded"
+	"nodedb.internal/services/testkit/length"
 )
 
 // database is a standalone server and a connection to it.
@@ -109,6 +110,7 @@ func (d *database) restore(s Store, name string) error {
 
 // A backup is complete and consistent as of one timestamp, despite concurrent writes.
 func TestBackupAndRestoreUnderWriters(t *testing.T) {
+	length.Long(t)
 	d := start(t)
 	d.exec(
 		`CREATE TABLE accounts (id int PRIMARY KEY, balance int NOT NULL, pad text)`,
@@ -459,6 +461,7 @@ func (s *paused) Get(ctx context.Context, name string) ([]byte, error) {
 // When two restores run, the later one takes over. The earlier one must not overwrite later writes
 // or mark the cluster as partially restored.
 func TestTwoRestores(t *testing.T) {
+	length.Long(t)
 	d := start(t)
 	d.exec(`CREATE TABLE t (id int PRIMARY KEY, s text)`, `INSERT INTO t VALUES (1, 'then')`)
 	store := directory(t.TempDir())

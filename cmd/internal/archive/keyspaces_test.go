@@ -4,11 +4,14 @@ import (
 	"errors"
 	"slices"
 	"testing"
+
+	"nodedb.internal/services/testkit/length"
 )
 
 // Keys that span several chunks stay intact when the backup and the restore are interrupted in the
 // middle of them.
 func TestKeysInPieces(t *testing.T) {
+	length.Long(t)
 	d := start(t)
 	d.exec(`CREATE COLLECTION k TYPE KEYSPACE SPREAD`,
 		`INSERT INTO k (key, value, expires) SELECT repeat('k', i), repeat('v', 1000)::bytea, '2100-01-01' FROM generate_series(0, 200) i`,

@@ -13,6 +13,7 @@ import (
 
 	"nodedb.internal/embedded"
 	"nodedb.internal/services/redis/keyspace"
+	"nodedb.internal/services/testkit/length"
 	"nodedb.internal/services/testkit/peer"
 )
 
@@ -157,6 +158,7 @@ func TestIntoNodeDB(t *testing.T) {
 }
 
 func TestWhatIsTooLargeIsNamed(t *testing.T) {
+	length.Long(t)
 	t.Parallel()
 	from, to := Server{Addr: peer.Redis(t), Database: "2"}, Server{Addr: peer.Redis(t), Database: "5"}
 	source, target, longKey := connect(t, from), connect(t, to), strings.Repeat("k", keyspace.MaxKey+1)

@@ -16,6 +16,7 @@ import (
 	"nodedb.internal/services/sql/expr/fn"
 	"nodedb.internal/services/sql/sequence"
 	"nodedb.internal/services/sql/value"
+	"nodedb.internal/services/testkit/length"
 )
 
 // session is an expr.Session for tests.
@@ -134,6 +135,7 @@ func TestValuesHaveTheTypesOfTheirColumns(t *testing.T) {
 
 // The equality conditions in VirtualCtx.Equal must never remove a row that satisfies them.
 func TestEqualLosesNoRow(t *testing.T) {
+	length.Long(t)
 	for _, tab := range New().list {
 		all := rowsOf(t, tab, nil)
 		step := max(1, len(all)/3)

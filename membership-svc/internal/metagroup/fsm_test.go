@@ -21,6 +21,7 @@ import (
 	"nodedb.internal/services/rpc/rpcclient"
 	"nodedb.internal/services/schema/catalog"
 	"nodedb.internal/services/sql/value"
+	"nodedb.internal/services/testkit/length"
 )
 
 func mustOpen(t interface {
@@ -329,6 +330,7 @@ func TestAFileThatCannotBeWrittenStopsTheReplica(t *testing.T) {
 // Corruption is either detected when the file is opened or affects only unused bytes. It never
 // changes the data that is read.
 func TestDamageIsFound(t *testing.T) {
+	length.Long(t)
 	dir := t.TempDir()
 	f := mustOpen(t, dir)
 	want := [][]byte{bytesOf(t, f.State())} // the encoded state at each log index

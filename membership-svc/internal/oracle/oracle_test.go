@@ -14,6 +14,7 @@ import (
 
 	"nodedb.internal/services/base/dberr"
 	"nodedb.internal/services/base/tso"
+	"nodedb.internal/services/testkit/length"
 )
 
 func TestMain(m *testing.M) { goleak.VerifyTestMain(m) }
@@ -148,6 +149,7 @@ func history(seed uint64, plant func(*cluster)) error {
 }
 
 func TestTimestampsRiseWhoeverLeads(t *testing.T) {
+	length.Long(t)
 	for seed := range uint64(300) {
 		if err := history(seed, nil); err != nil {
 			t.Fatalf("seed %d: %v", seed, err)

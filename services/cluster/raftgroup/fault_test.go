@@ -205,6 +205,7 @@ func trial(t *testing.T, seed uint64, nodes int) {
 
 // With -short, the test runs a group of one node and a group of either three or five nodes.
 func TestNothingIsLostUnderFaults(t *testing.T) {
+	length.Long(t)
 	spared := 3 + 2*rand.IntN(2)
 	for _, c := range []struct{ nodes, seeds int }{{1, 1}, {3, 2}, {5, 1}} {
 		if testing.Short() && c.nodes == spared {

@@ -13,6 +13,7 @@ import (
 	"github.com/hashicorp/raft"
 
 	"nodedb.internal/services/base/dberr"
+	"nodedb.internal/services/testkit/length"
 )
 
 // fill writes n entries of size bytes to group id, from index first on.
@@ -149,6 +150,7 @@ func segments(t testing.TB, fs vfs.FS) []string {
 }
 
 func TestEveryByteOfClosedLogIsCovered(t *testing.T) {
+	length.Long(t)
 	fs := vfs.NewMem()
 	recycledLog(t, fs)
 	paths := append(segments(t, fs), "/log/state")
@@ -322,6 +324,7 @@ func TestNewerFormatIsRefusedClearly(t *testing.T) {
 // After a crash, each changed byte is either reported as corruption or lies within reach of the
 // last write. In the second case exactly that write is discarded.
 func TestEveryByteOfCrashedLogIsCovered(t *testing.T) {
+	length.Long(t)
 	fs := vfs.NewMem()
 	recycledLog(t, fs)
 	l := open(t, fs, minSegment)

@@ -6,12 +6,14 @@ import (
 	"time"
 
 	"nodedb.internal/services/schema/plan"
+	"nodedb.internal/services/testkit/length"
 	"nodedb.internal/storage-svc/internal/shard"
 )
 
 // A replica reports how many snapshot bytes it has received, so that the placement driver can see
 // whether it is making progress.
 func TestAReplicaTellsWhatItHasTaken(t *testing.T) {
+	length.Long(t)
 	c := newCluster(t, 1, func(cfg *shard.Config) { cfg.TrailingBytes = 1 }, "n1", "n2", "n3")
 	defer c.stop()
 	cl := &client{c: c}

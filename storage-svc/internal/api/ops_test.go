@@ -15,6 +15,7 @@ import (
 	"nodedb.internal/services/schema/plan"
 	"nodedb.internal/services/sql/expr"
 	"nodedb.internal/services/sql/value"
+	"nodedb.internal/services/testkit/length"
 	"nodedb.internal/storage-svc/internal/shard"
 )
 
@@ -398,6 +399,7 @@ func TestLockTimeoutAndNoWait(t *testing.T) {
 
 // A transaction that is not renewed loses its locks, and its next statement fails.
 func TestForgottenTransactionIsDropped(t *testing.T) {
+	length.Long(t)
 	n := start(t, vfs.NewMem(), &oracle{}, nil)
 	defer n.stop()
 	if err := n.insert(1, 1); err != nil {

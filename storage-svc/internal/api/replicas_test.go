@@ -315,6 +315,7 @@ func rounds(t *testing.T) int {
 }
 
 func TestReplicasUnderFaults(t *testing.T) {
+	length.Long(t)
 	c := newCluster(t, 2, func(cfg *shard.Config) {
 		cfg.SnapshotBytes, cfg.TrailingBytes = 128<<10, trailing // so that crashed replicas need snapshots
 		cfg.RecoverAfter = 300 * time.Millisecond

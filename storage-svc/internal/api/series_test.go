@@ -9,6 +9,7 @@ import (
 	"nodedb.internal/services/schema/plan"
 	"nodedb.internal/services/sql/series"
 	"nodedb.internal/services/sql/value"
+	"nodedb.internal/services/testkit/length"
 	"nodedb.internal/storage-svc/internal/shard"
 )
 
@@ -32,6 +33,7 @@ func (c *cluster) addTimeSeries() plan.Table {
 // Each leader crashes while it has sealing and a DELETE to finish. It comes back with a Raft
 // snapshot and leads again later. Every round overwrites the points of the round before and adds more.
 func TestTimeSeriesSurviveLeaderChangesAndSnapshots(t *testing.T) {
+	length.Long(t)
 	c := newCluster(t, 1, func(cfg *shard.Config) { cfg.TrailingBytes = 1 }, "n1", "n2", "n3")
 	defer c.stop()
 	cpu, cl := c.addTimeSeries(), &client{c: c}

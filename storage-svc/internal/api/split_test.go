@@ -10,6 +10,7 @@ import (
 	"nodedb.internal/services/base/dberr"
 	"nodedb.internal/services/schema/catalog"
 	"nodedb.internal/services/schema/plan"
+	"nodedb.internal/services/testkit/length"
 	"nodedb.internal/storage-svc/internal/mvcc"
 	"nodedb.internal/storage-svc/internal/shard"
 )
@@ -18,6 +19,7 @@ import (
 // Regardless of which replicas do and which one is the leader, each has the new shards with the
 // same rows once it has applied the cut.
 func TestSplitWhileReplicasAreSentTheState(t *testing.T) {
+	length.Long(t)
 	for name, c := range map[string]struct {
 		sent   []string
 		leader string

@@ -25,6 +25,7 @@ import (
 	"nodedb.internal/services/schema/catalog"
 	"nodedb.internal/services/schema/plan"
 	"nodedb.internal/services/sql/value"
+	"nodedb.internal/services/testkit/length"
 	"nodedb.internal/services/testkit/memnet"
 	"nodedb.internal/storage-svc/internal/api"
 	"nodedb.internal/storage-svc/internal/engine/engines"
@@ -251,6 +252,7 @@ func newWorld(t *testing.T, replicas ...string) *world {
 
 // A replica moves from n2 to n4 and back. It needs a snapshot, because the log has been truncated.
 func TestReplicasFollowTheCatalog(t *testing.T) {
+	length.Long(t)
 	w := newWorld(t, "n1", "n2", "n3")
 	nodes := map[string]*node{}
 	for _, name := range []string{"n1", "n2", "n3", "n4"} {
@@ -435,6 +437,7 @@ func TestHandOver(t *testing.T) {
 
 // A new shard is opened immediately, even while a leadership transfer is waiting for transactions.
 func TestNewShardsDoNotWaitForHandOvers(t *testing.T) {
+	length.Long(t)
 	w := newWorld(t, "n1", "n2", "n3")
 	var all []*node
 	for _, name := range []string{"n1", "n2", "n3"} {

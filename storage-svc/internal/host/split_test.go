@@ -18,6 +18,7 @@ import (
 	"nodedb.internal/services/schema/plan"
 	"nodedb.internal/services/sql/value"
 	"nodedb.internal/services/testkit"
+	"nodedb.internal/services/testkit/length"
 	"nodedb.internal/storage-svc/internal/mvcc"
 	"nodedb.internal/storage-svc/internal/state"
 )
@@ -77,6 +78,7 @@ func remove(t plan.Table, k plan.Key) plan.Op { return &plan.KVDelete{Table: t, 
 // write, each holds only its own vshards, and nothing remains of the old shard. This also holds if
 // a replica was unreachable.
 func TestSplit(t *testing.T) {
+	length.Long(t)
 	for _, away := range []bool{false, true} {
 		t.Run(fmt.Sprintf("a replica is away: %v", away), func(t *testing.T) {
 			w := newWorld(t, "n1", "n2", "n3")

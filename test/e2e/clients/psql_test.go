@@ -7,12 +7,14 @@ import (
 
 	"github.com/cockroachdb/datadriven"
 
+	"nodedb.internal/services/testkit/length"
 	"nodedb.internal/services/testkit/peer"
 )
 
 // TestPsql checks the output of psql's backslash commands. psql's queries depend on its version,
 // and the expected output is for psql 15.
 func TestPsql(t *testing.T) {
+	length.Long(t)
 	psql := peer.Find(t, "psql")
 	if out, err := exec.Command(psql, "--version").Output(); err != nil || !strings.Contains(string(out), " 15.") {
 		peer.Missing(t, "psql 15")

@@ -8,6 +8,8 @@ import (
 	"slices"
 	"strings"
 	"testing"
+
+	"nodedb.internal/services/testkit/length"
 )
 
 // dialect returns the example statements of the SQL reference, block by block.
@@ -58,6 +60,7 @@ var ofSession = regexp.MustCompile(`(?m)^(BEGIN|SET|PREPARE|DECLARE|LISTEN|CREAT
 // Each protocol has its own database, and all receive the same statements. HTTP has one session per
 // request, so the examples that need session state go through WebSocket instead.
 func TestSameAnswers(t *testing.T) {
+	length.Long(t)
 	t.Parallel()
 	var own, lasting []*conn
 	for _, d := range sqlListeners {

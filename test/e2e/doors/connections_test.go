@@ -9,6 +9,7 @@ import (
 	"testing"
 
 	"nodedb.internal/embedded"
+	"nodedb.internal/services/testkit/length"
 )
 
 // runInBackground runs a statement in the background and expects it to fail.
@@ -59,6 +60,7 @@ func TestVanishedClient(t *testing.T) {
 }
 
 func TestClientThatDoesNotRead(t *testing.T) {
+	length.Long(t)
 	t.Parallel()
 	var with setup
 	for _, d := range listeners {

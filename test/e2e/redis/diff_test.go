@@ -31,6 +31,7 @@ func TestRandomCommands(t *testing.T) {
 }
 
 func TestRandomCommandsOverShards(t *testing.T) {
+	length.Long(t)
 	t.Parallel()
 	s := start(t)
 	s.sql(t, "CREATE COLLECTION wide TYPE KEYSPACE SPREAD")
@@ -42,6 +43,7 @@ func TestRandomCommandsOverShards(t *testing.T) {
 
 // With a tiny memory limit and restarts, the compared data has been read back from disk.
 func TestRandomCommandsFromDisk(t *testing.T) {
+	length.Long(t)
 	if onCluster || onRedis {
 		t.Skip("it restarts a node of this process")
 	}

@@ -10,6 +10,7 @@ import (
 	"testing"
 	"time"
 
+	"nodedb.internal/services/testkit/length"
 	"nodedb.internal/services/testkit/peer"
 )
 
@@ -27,18 +28,21 @@ func TestRedisPy(t *testing.T) {
 }
 
 func TestCelery(t *testing.T) {
+	length.Long(t)
 	onlyOnce(t)
 	need(t, packages+"redis", packages+"celery")
 	runProgram(t, "celery", python, "main.py")
 }
 
 func TestSidekiq(t *testing.T) {
+	length.Long(t)
 	onlyOnce(t)
 	need(t, ruby, gems+"sidekiq-[0-9]*")
 	runProgram(t, "sidekiq", ruby, "main.rb")
 }
 
 func TestRailsCache(t *testing.T) {
+	length.Long(t)
 	onlyOnce(t)
 	need(t, ruby, gems+"activesupport-[0-9]*", gems+"redis-[0-9]*")
 	runProgram(t, "rails", ruby, "main.rb")

@@ -26,6 +26,7 @@ import (
 	"nodedb.internal/services/base/dberr"
 	"nodedb.internal/services/process"
 	"nodedb.internal/services/rpc/rpcclient"
+	"nodedb.internal/services/testkit/length"
 	"nodedb.internal/test/e2e/doors"
 )
 
@@ -367,6 +368,7 @@ func TestCredentials(t *testing.T) {
 }
 
 func TestWrongPasswordsAreLoggedAndSlowed(t *testing.T) {
+	length.Long(t)
 	t.Parallel()
 	s := startPrivateServer(t, t.TempDir())
 	clientKey, serverKey, _ := security.ScramKeys("", []byte("salt"), security.ScramIterations)

@@ -23,6 +23,7 @@ import (
 	"nodedb.internal/embedded"
 	"nodedb.internal/services/schema/backup"
 	"nodedb.internal/services/schema/catalog"
+	"nodedb.internal/services/testkit/length"
 )
 
 // testCA signs certificates and JWTs.
@@ -115,6 +116,7 @@ func (s *server) overTLS(t *testing.T, user, token string, certs ...tls.Certific
 }
 
 func TestCertificatesAndJWTs(t *testing.T) {
+	length.Long(t)
 	t.Parallel()
 	trusted, stranger := newTestCA(t), newTestCA(t)
 	s := startPrivateServer(t, t.TempDir(), trusted.flags(t)...)

@@ -6,6 +6,8 @@ import (
 	"time"
 
 	"github.com/jackc/pgx/v5"
+
+	"nodedb.internal/services/testkit/length"
 )
 
 // Schema changes work inside transactions, even after writes to the same tables.
@@ -133,6 +135,7 @@ func TestOthersWaitForAddPrimaryKey(t *testing.T) {
 // A statement that restarts because its table was altered keeps the transaction's SET CONSTRAINTS
 // mode.
 func TestSetConstraintsBesideAlter(t *testing.T) {
+	length.Long(t)
 	db := start(t)
 	a, b := connect(t, db), connect(t, db)
 	exec(t, a, "CREATE TABLE p (id int PRIMARY KEY)")

@@ -5,6 +5,8 @@ import (
 	"testing"
 
 	"github.com/jackc/pgx/v5"
+
+	"nodedb.internal/services/testkit/length"
 )
 
 // In a transaction block, TRUNCATE deletes rows and is undone by a rollback.
@@ -43,6 +45,7 @@ func TestTruncateInBlocks(t *testing.T) {
 // Outside a transaction block, TRUNCATE replaces the table with a new, empty one. A transaction
 // with an older snapshot gets an error and never sees an empty table.
 func TestTruncateBesideSnapshots(t *testing.T) {
+	length.Long(t)
 	db := start(t)
 	a, b := connect(t, db), connect(t, db)
 	for _, q := range []string{

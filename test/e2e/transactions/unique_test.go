@@ -5,6 +5,8 @@ import (
 	"fmt"
 	"testing"
 	"time"
+
+	"nodedb.internal/services/testkit/length"
 )
 
 // An INSERT commits even if its client fetches only the first returned row, although its unique-key
@@ -25,6 +27,7 @@ func TestRowsOfUniqueTablesStayWithALimit(t *testing.T) {
 // A transaction that has written to a table, and a schema change that blocks access to that table,
 // do not wait for each other forever.
 func TestBlocksBesideChangesThatCloseTheirTable(t *testing.T) {
+	length.Long(t)
 	db := start(t)
 	for _, change := range []string{"ALTER TABLE t ADD PRIMARY KEY (id)", "TRUNCATE t"} {
 		t.Run(change, func(t *testing.T) {

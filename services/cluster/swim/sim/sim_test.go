@@ -146,6 +146,7 @@ func shortSlow(mode Pause) Slow {
 }
 
 func TestSlowMembersAccuseNobody(t *testing.T) {
+	length.Long(t)
 	vs := Variants()
 	vs = []Variant{vs[0], vs[len(vs)-1]}
 	ts, err := Compare(shortSlow(Muted), vs, nil)
@@ -179,6 +180,7 @@ func TestSlowMembersAccuseNobody(t *testing.T) {
 
 // A member that was stopped rarely declares healthy members dead when it resumes.
 func TestStoppedMembersAccuseNobody(t *testing.T) {
+	length.Long(t)
 	v := Variants()
 	s := shortSlow(Stopped)
 	ts, err := Compare(s, []Variant{v[0], v[len(v)-1]}, nil)

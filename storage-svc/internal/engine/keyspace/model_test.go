@@ -33,6 +33,7 @@ type trial struct {
 }
 
 func TestAStoreIsAMap(t *testing.T) {
+	length.Long(t)
 	seeds := length.Of(4, 12, 2000)
 	if testing.Short() {
 		seeds = 3
