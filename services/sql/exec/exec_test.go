@@ -166,6 +166,32 @@ func TestProjectMovesAndComputes(t *testing.T) {
 	})
 }
 
+func TestProjectComputesEachValueOnceWhenBatchesFillUp(t *testing.T) {
+	const count = 100
+	text := func(size int) expr.Expr {
+		return &expr.Const{Value: value.NewText(string(make([]byte, size))), Typ: value.Of(value.Text)}
+	}
+	p, err := exec.NewProjection([]expr.Expr{text(exec.BatchBytes / 20), text(1)})
+	if err != nil {
+		t.Fatal(err)
+	}
+	calls, eval := 0, p.Exprs[0].Eval
+	p.Exprs[0].Eval = func(c *expr.Ctx, b *value.Batch, row int) (value.Value, error) {
+		calls++
+		return eval(c, b, row)
+	}
+	got, op := 0, &exec.Project{Input: rows(count, 1, slices.Repeat([][]int{{1}}, count)), Projection: p, C: &expr.Ctx{}}
+	err = exec.Drain(ctx, op, func(b *value.Batch) error {
+		if got += b.N; b.N > 21 {
+			t.Errorf("a batch has %d large rows", b.N)
+		}
+		return nil
+	})
+	if err != nil || got != count || calls != count {
+		t.Errorf("%d rows took %d evaluations, want %d of each: %v", got, calls, count, err)
+	}
+}
+
 // The rows before a failing row are returned. The error is reported only if the consumer reads that
 // far.
 func TestRowsBeforeAnErrorCome(t *testing.T) {

@@ -14,6 +14,10 @@ type Projection struct {
 	// takes marks the column references that may be moved out of the input instead of copied. Only
 	// one reference to each input column is marked.
 	takes []bool
+	// computed has the positions of the other expressions, and hasVariableSize is set if the type of
+	// one of them has no fixed size.
+	computed        []int
+	hasVariableSize bool
 }
 
 // NewProjection compiles the columns.
@@ -27,6 +31,8 @@ func NewProjection(es []expr.Expr) (*Projection, error) {
 	for i := range cs {
 		if c := cs[i].Column; c >= 0 && !seen[c] {
 			seen[c], p.takes[i] = true, true
+		} else if c < 0 {
+			p.computed, p.hasVariableSize = append(p.computed, i), p.hasVariableSize || !cs[i].Type.Kind.IsFixed()
 		}
 	}
 	return p, nil
@@ -80,38 +86,34 @@ func (p *Project) Next(ctx context.Context, b *value.Batch) error {
 // computeColumns evaluates the expressions that are not plain column references, for as many rows from
 // p.at as fit in a batch, and returns the row count. If the next row failed, its error is left in
 // p.err.
+//
+// It goes row by row, because the batch can be full after any row. Values that were computed for later
+// rows would have to be computed again.
 func (p *Project) computeColumns(b *value.Batch) int {
-	n, bytes := p.in.N-p.at, 0
-	failed := -1 // the row that caused p.err
-	for i := range p.Exprs {
-		e := &p.Exprs[i]
-		if e.Column >= 0 {
-			continue
-		}
-		col, fixed := &b.Cols[i], e.Type.Kind.IsFixed()
-		for k := range n {
-			v, err := e.Eval(p.C, &p.in, p.at+k)
+	if len(p.computed) == 0 {
+		return p.in.N - p.at
+	}
+	for n := range p.in.N - p.at {
+		bytes := 0
+		for done, i := range p.computed {
+			v, err := p.Exprs[i].Eval(p.C, &p.in, p.at+n)
 			if err != nil {
-				n, failed, p.err = k, k, err
-				break
+				for _, i := range p.computed[:done] {
+					b.Cols[i].Truncate(n)
+				}
+				p.err = err
+				return n
 			}
-			col.Append(v)
-			if !fixed && bytes+col.Bytes() > BatchBytes {
-				n = k + 1
-				break
+			b.Cols[i].Append(v)
+			if p.hasVariableSize {
+				bytes += b.Cols[i].Bytes()
 			}
 		}
-		bytes += col.Bytes()
-	}
-	if failed != n {
-		p.err = nil // the failing row belongs to the next batch
-	}
-	for i := range p.Exprs {
-		if p.Exprs[i].Column < 0 {
-			b.Cols[i].Truncate(n)
+		if bytes > BatchBytes {
+			return n + 1
 		}
 	}
-	return n
+	return p.in.N - p.at
 }
 
 // moveColumns transfers the plain column references from the input to b, for all rows.
