@@ -112,7 +112,8 @@ type View struct {
 // Get returns a parameter's value, or false if there is no such parameter. name must be in lower
 // case.
 func (v View) Get(name string) (string, bool) {
-	if s, ok := v.Session[name]; ok {
+	// A frontend resets every name with a dot to "", because it takes these for custom parameters.
+	if s, ok := v.Session[name]; ok && (s != "" || !Custom(name) || byName[name] == nil) {
 		return s, true
 	}
 	p := byName[name]

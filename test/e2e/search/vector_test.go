@@ -99,6 +99,9 @@ func TestVectorIndexesRejectBadDefinitionsAndValues(t *testing.T) {
 		CREATE INDEX ON items USING hnsw (v vector_l2_ops) WITH (lists = 10) => 22023
 		CREATE INDEX ON items USING hnsw (v vector_l1_ops) WITH (quantization = int8) => 22023
 		SET hnsw.ef_search = 1001 => 22023
+		SET hnsw.ef_search = 100
+		RESET hnsw.ef_search
+		SHOW hnsw.ef_search => 40
 		SET hnsw.iterative_scan = relaxed_order; SET ivfflat.probes = 10
 		CREATE INDEX ON items USING hnsw (v vector_cosine_ops)
 		INSERT INTO items VALUES (1, '[1,2]') => 22000
