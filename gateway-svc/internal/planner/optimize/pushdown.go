@@ -77,6 +77,8 @@ func CanPushDown(e expr.Expr) (ok, dynamic bool) {
 				ok = false
 			case f.Volatility == expr.Stable:
 				dynamic = true
+			case !columns && (e.Typ.Kind == value.TSQuery || e.Typ.Kind == value.TSVector): // too slow to repeat for each row
+				dynamic = true
 			}
 		case *expr.Cast:
 			if expr.VolatilityOf(&expr.Cast{X: &expr.Column{Typ: e.X.Type()}, To: e.To, Explicit: e.Explicit}) != expr.Immutable {
