@@ -16,6 +16,9 @@ import (
 // chunk is the number of rows that a statement evaluates before it releases the mutex.
 const chunk = 256
 
+// chunkBytes ends a chunk early, so that its writes can be spilled.
+const chunkBytes = 16 << 20
+
 // evalNamedRows evaluates the operation on the rows or keys that it specifies.
 func (st *statement) evalNamedRows(ctx context.Context) error {
 	if st.tx.snapshot != 0 {
@@ -120,7 +123,7 @@ func (st *statement) evalTargets(ctx context.Context, n int, do func(e *eval, i 
 			if st.tx.lost || !s.lead.ready {
 				return nil, st.lostTxn()
 			}
-			for stop := min(next+chunk, n); next < stop; next++ {
+			for stop, most := min(next+chunk, n), st.tx.buffer.Bytes()+chunkBytes; next < stop && st.tx.buffer.Bytes() < most; next++ {
 				err := do(&e, next)
 				st.tx.dep = max(st.tx.dep, e.dep)
 				if err == nil {

@@ -26,7 +26,7 @@ func (s *Shard) executeWrite(ctx context.Context, req *wire.ExecuteRequest, sink
 		if !isBlocked(err) {
 			return st.respond(ctx, reply, err, sink)
 		}
-		// A row is locked. Start again as an implicit transaction, which can wait for the lock.
+		// Start again as an implicit transaction, which can wait for a lock and spill its writes.
 		if st, err = s.newStatement(ctx, req, req.Op); err != nil {
 			return nil, err
 		}
@@ -132,7 +132,7 @@ func (st *statement) sendResults(ctx context.Context, sink func(*value.Batch) er
 var errSpreads = dberr.New(dberr.Spreads, "the statement must run in a transaction because its rows have unique keys")
 
 // autocommit evaluates a statement that names at most chunk rows, without taking locks. It fails
-// with *blocked if a row is locked.
+// with *blocked if a row is locked, or if the statement writes too many keys.
 func (st *statement) autocommit(ctx context.Context) (*wire.ExecuteReply, error) {
 	s := st.s
 	for {
@@ -170,6 +170,10 @@ func (st *statement) autocommit(ctx context.Context) (*wire.ExecuteReply, error)
 // is the leader.
 func dependsOnRows(err error) bool { return err == nil || dberr.CodeOf(err).Safety() == dberr.Final }
 
+// maxAutocommitWrites limits the keys that a statement writes without a transaction, which can spill
+// them. A few rows can have millions of entries in an inverted index.
+const maxAutocommitWrites = 1 << 19
+
 // evaluate runs the statement under the mutex and queues its writes. again is true if the caller
 // must retry with a newer timestamp.
 func (st *statement) evaluate(fresh uint64) (reply *wire.ExecuteReply, cmd *command, wrote, again bool, err error) {
@@ -198,6 +202,9 @@ func (st *statement) evaluate(fresh uint64) (reply *wire.ExecuteReply, cmd *comm
 	defer func() { err = errors.Join(err, e.close()) }()
 	for part := st; part != nil; part = part.next {
 		for i := range part.w.Targets() {
+			if len(e.writes) > maxAutocommitWrites {
+				return nil, nil, false, false, &blocked{}
+			}
 			if err := part.w.Do(&e, i); err != nil {
 				// A failed check counts as a read.
 				s.stamps.recordRead(fresh)

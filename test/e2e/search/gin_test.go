@@ -9,6 +9,8 @@ import (
 	"sync"
 	"testing"
 	"time"
+
+	"nodedb.internal/services/testkit/length"
 )
 
 // askPrepared executes a prepared statement, whose plan the gateway caches.
@@ -87,6 +89,22 @@ func testCachedPlans(t *testing.T, s session) {
 	s.wantIndex("UPDATE indexed"+update, "by_tags")
 	s.want("UPDATE indexed"+update, s.do("UPDATE unindexed"+update))
 	s.want("SELECT id, tags FROM indexed WHERE tags @> '{5}' ORDER BY id", s.do("SELECT id, tags FROM unindexed WHERE tags @> '{5}' ORDER BY id"))
+}
+
+// These statements write too many entries to keep them in memory at once.
+func TestRowsWithManyItems(t *testing.T) {
+	if !length.Soak() {
+		t.Skip("this test writes more than a million entries: set NODEDB_TEST_SOAK=1")
+	}
+	s := start(t).sql(t)
+	s.do(`CREATE COLLECTION wide TYPE DOCUMENT STRICT (p int, id int, tags int[], PRIMARY KEY (p, id)) PARTITION BY (p)`,
+		`CREATE INDEX ON wide USING gin (tags)`, `INSERT INTO wide SELECT 1, g FROM generate_series(1, 12) g`)
+	tags := s.do(`SELECT array_agg(g) FROM generate_series(1, 50000) g`)
+	const keys = ` WHERE p = 1 AND id IN (1, 2, 3, 4, 5, 6, 7, 8, 9, 10, 11, 12)`
+	s.want(`UPDATE wide SET tags = '`+tags+`'`+keys, "UPDATE 12")
+	s.want(`SELECT count(*) FROM wide WHERE tags @> '{1,50000}'`, "12")
+	s.want(`DELETE FROM wide WHERE tags && '{7,8}'`, "DELETE 12")
+	s.want(`SELECT count(*) FROM wide WHERE tags @> '{50000}'`, "0")
 }
 
 func testItemsDuringBackfill(t *testing.T, n node) {
