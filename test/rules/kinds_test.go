@@ -28,6 +28,9 @@ func TestOnlyItsFolderKnowsAnIndexKind(t *testing.T) {
 	const hint = "members of btree operator families"
 	found := false
 	for _, p := range packages(t) {
+		if p.ImportPath == prefix+"test/bench" { // The benchmarks are clients that write CREATE INDEX.
+			continue
+		}
 		inside := p.ImportPath == folder || strings.HasPrefix(p.ImportPath, folder+"/")
 		if !inside {
 			for _, imported := range p.Imports {
