@@ -87,6 +87,10 @@ func (b *binder) builtinCall(s *scope, c *boundCall) (expr.Expr, error) {
 	if field := b.callAsField(c); field != nil {
 		return field, nil
 	}
+	if e.Name == "search" && len(args) == 2 { // An index stores a document field as text.
+		args[0] = b.docAs(args[0], textType)
+		types[0] = args[0].Type()
+	}
 	if err := b.settleBucketOrigin(e, args, types, shape); err != nil {
 		return nil, err
 	}

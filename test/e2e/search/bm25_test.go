@@ -52,6 +52,8 @@ func testTextQueries(t *testing.T, s session) {
 	s.want(`WITH w AS (TABLE renamed) SELECT n FROM (TABLE w) x WHERE search(content, 'entry') > 0`, "3")
 	s.want(`SELECT q, id FROM (VALUES ('entry'), ('paxos')) v (q), LATERAL (SELECT id FROM papers ORDER BY search(body, q) DESC LIMIT 1) p ORDER BY q`, "entry|3; paxos|2")
 	s.want(`SELECT id FROM papers WHERE search(body, title) > 0 ORDER BY id`, "1; 2; 3")
+	s.do(`CREATE COLLECTION loose`, `INSERT INTO loose {id: 'a', title: 'Raft'}`, `CREATE INDEX ON loose USING search (title)`)
+	s.want(`SELECT id FROM loose WHERE search(title, 'raft') > 0`, "a")
 	s.want(`UPDATE papers SET title = 'Found' WHERE search(body, 'entry') > 0`, "UPDATE 1")
 	s.want(`DELETE FROM papers WHERE search(title, 'found') > 0`, "DELETE 1")
 }

@@ -27,10 +27,12 @@ type ScoredText struct {
 // result has an error, which is reported only when the statement runs.
 func (lo *Lowerer) LowerStatistics(t ScoredText) (*physical.TextStatistics, error) {
 	s := &physical.TextStatistics{}
-	if t.Scan != nil {
-		s.Index, s.Part = lo.findScoringIndex(t)
+	if t.Scan == nil {
+		s.Err = dberr.New(dberr.UndefinedObject, "function search needs an indexed text of a table that the statement reads").
+			WithDetail("Constants and the rows of RETURNING, ON CONFLICT and set operations have no statistics.")
+		return s, nil
 	}
-	if s.Index == nil {
+	if s.Index, s.Part = lo.findScoringIndex(t); s.Index == nil {
 		s.Err = dberr.New(dberr.UndefinedObject, "function search needs an index on %s", expr.Format(t.Text)).
 			WithDetail("Scores depend on how often each word occurs in the whole table.").
 			WithHint("Run CREATE INDEX ON table USING search (column).")
