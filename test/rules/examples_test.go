@@ -98,7 +98,7 @@ func runSQL(t *testing.T, conn *pgconn.PgConn, block string) {
 		code, state, _ := strings.Cut(code, "-- error ")
 		code = strings.TrimRight(trailingComment.ReplaceAllString(code, ";"), " ")
 		want = statement{want.sql + code + "\n", want.rows + rows, want.state + state}
-		if !strings.HasSuffix(code, ";") {
+		if inBody := strings.Count(want.sql, "$$")%2 == 1; inBody || !strings.HasSuffix(code, ";") {
 			continue
 		}
 		switch rows, failure := query(t, conn, want.sql); {

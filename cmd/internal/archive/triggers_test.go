@@ -1,9 +1,14 @@
 package archive
 
-import "testing"
+import (
+	"testing"
+
+	"nodedb.internal/services/testkit/length"
+)
 
 // Triggers are restored although their functions get different IDs, and the restored rows fire none.
 func TestTriggers(t *testing.T) {
+	length.Long(t)
 	d := start(t)
 	d.exec(
 		`CREATE TABLE t (gone int, id int)`, `CREATE TABLE log (id int)`, `CREATE VIEW v AS SELECT count(*) FROM t`,

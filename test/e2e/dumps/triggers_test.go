@@ -4,12 +4,14 @@ import (
 	"strings"
 	"testing"
 
+	"nodedb.internal/services/testkit/length"
 	"nodedb.internal/services/testkit/peer"
 )
 
 // Triggers keep their definitions and modes after a dump in either direction, and loading the rows
 // fires none of them.
 func TestTriggers(t *testing.T) {
+	length.Long(t)
 	const look = `
 		SELECT pg_get_triggerdef(oid), tgenabled, obj_description(oid, 'pg_trigger') FROM pg_trigger ORDER BY tgname;
 		\d bills

@@ -4,6 +4,8 @@ import (
 	"fmt"
 	"sync"
 	"testing"
+
+	"nodedb.internal/services/testkit/length"
 )
 
 const auditedCounters = `
@@ -38,6 +40,7 @@ func TestCostOfATimestampTrigger(t *testing.T) {
 // A gateway that dies around the commit leaves the frontend to retry with the same key. The triggers
 // take effect once, also if the statement itself writes no row.
 func TestATriggeredWriteIsAskedForAgain(t *testing.T) {
+	length.Long(t)
 	n, cfg := start(t)
 	if _, err := connect(t, cfg).Exec(t.Context(), auditedCounters); err != nil {
 		t.Fatal(err)
@@ -66,6 +69,7 @@ func TestATriggeredWriteIsAskedForAgain(t *testing.T) {
 
 // While messages are lost, each acknowledged statement leaves exactly its own audit rows.
 func TestTriggerEffectsAreNotLostOrDoubled(t *testing.T) {
+	length.Long(t)
 	n, cfg := start(t)
 	setup := connect(t, cfg)
 	if _, err := setup.Exec(t.Context(), auditedCounters); err != nil {

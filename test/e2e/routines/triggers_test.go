@@ -23,6 +23,7 @@ import (
 // The scripts triggers.sql and triggerddl.sql in test/sqldiff compare triggers with PostgreSQL's. These
 // tests cover what a script cannot: several sessions, other protocols, limits and deliberate differences.
 func TestTriggers(t *testing.T) {
+	length.Long(t)
 	t.Parallel()
 	db := cluster.Open(t, embedded.Config{Metrics: "127.0.0.1:0"})
 	for name, test := range map[string]func(*testing.T, *cluster.Database){
@@ -109,8 +110,12 @@ func testConflictingRowVanishes(t *testing.T, db *cluster.Database) {
 	holder.do(createSay + `CREATE TABLE t (id int PRIMARY KEY, u int UNIQUE); INSERT INTO t VALUES (1, 1);
 		CREATE TRIGGER b BEFORE INSERT OR UPDATE ON t FOR EACH ROW EXECUTE FUNCTION say();
 		CREATE TRIGGER a AFTER INSERT OR UPDATE ON t FOR EACH ROW EXECUTE FUNCTION say()`)
-	for _, action := range []string{"(id) DO UPDATE SET u = 2", "(u) DO UPDATE SET u = 2", "(id) DO NOTHING"} {
-		holder.do("BEGIN; SELECT FROM t FOR UPDATE")
+	for action, hold := range map[string]string{
+		"(id) DO UPDATE SET u = 2": "SELECT FROM t FOR UPDATE",
+		"(u) DO UPDATE SET u = 2":  "SELECT FROM t FOR UPDATE",
+		"(id) DO NOTHING":          "DELETE FROM t", // As in PostgreSQL, it does not wait for a mere lock.
+	} {
+		holder.do("BEGIN; " + hold)
 		wait := waiter.startAndAwaitRowLock(server, "INSERT INTO t VALUES (1, 1) ON CONFLICT "+action+" RETURNING u")
 		holder.do("DELETE FROM t; COMMIT")
 		if got := wait(); got != "1" {
@@ -308,7 +313,7 @@ func testTriggerLimits(t *testing.T, db *cluster.Database) {
 	}
 	const fill = "INSERT INTO t SELECT repeat('x', 1000) FROM generate_series(1, 700)"
 	c.do("SET work_mem = '1MB'; CREATE CONSTRAINT TRIGGER a AFTER INSERT ON t INITIALLY DEFERRED FOR EACH ROW EXECUTE FUNCTION nothing()")
-	c.want(fill+", generate_series(1, 2)", "53200")
+	c.want(fill+", generate_series(1, 2) twice", "53200")
 	c.want(fill+"; "+fill, "53200")
 	c.want(fill+"; SET CONSTRAINTS ALL IMMEDIATE; SET CONSTRAINTS ALL DEFERRED; "+fill+"; SELECT count(*) FROM t", "1400")
 	c.do("RESET work_mem; CREATE TRIGGER b BEFORE INSERT ON t FOR EACH ROW EXECUTE FUNCTION again()")
