@@ -36,6 +36,9 @@ func (p *parser) createTrigger(at ast.At, replace bool) ast.Stmt {
 		s.When = p.parseExpr()
 		p.expect(')')
 	}
+	if p.k == kwAs {
+		return p.unsupportedBody(at, "CREATE TRIGGER with a body instead of a function")
+	}
 	if p.expect(kwExecute); !p.accept(kwFunction) {
 		p.expect(kwProcedure)
 	}
