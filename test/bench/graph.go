@@ -3,6 +3,7 @@ package main
 import (
 	"flag"
 	"fmt"
+	"math"
 	"os"
 	"path/filepath"
 	"strings"
@@ -28,21 +29,29 @@ type graphQuery struct {
 func hopQuery(hops int, atLeast float64) graphQuery {
 	return graphQuery{
 		name: fmt.Sprintf("%d-hops", hops), atLeast: atLeast,
-		ours: fmt.Sprintf(`SELECT count(DISTINCT id) FROM GRAPH_TABLE (social MATCH (a WHERE a.id = :a)->{1,%d}(b) COLUMNS (b.id))`, hops),
+		ours: fmt.Sprintf(`SELECT count(*) FROM GRAPH_TABLE (social MATCH ANY (a WHERE a.id = :a)->{1,%d}(b) COLUMNS (b.id))`, hops),
 		reference: fmt.Sprintf(`WITH RECURSIVE r (id, depth) AS (SELECT id, 0 FROM people WHERE id = :a
 			UNION SELECT k.b, depth + 1 FROM r JOIN knows k ON k.a = r.id @ WHERE depth < %d) SELECT count(DISTINCT id) FROM r WHERE depth > 0`, hops),
 	}
 }
 
-// PostgreSQL's query for the shortest path is a breadth-first search that stops at the target. It visits
-// each vertex at most once per level, and returns only the length, which is less work than the path.
+// Both of PostgreSQL's searches for :b are breadth first and stop when they reach it. The first carries the
+// path in an array, as it must to return the path. The second finds only the distance, and can therefore
+// merge the paths that reach a vertex on the same level. # stands for the greatest depth.
 var graphQueries = []graphQuery{
 	hopQuery(1, 0.7), hopQuery(2, 1), hopQuery(3, 1.5),
 	{
 		name: "shortest-path", atLeast: 50,
+		ours: `SELECT cardinality(array_agg(vertex)) FROM shortest_path('social', :a, :b)`,
+		reference: `WITH RECURSIVE r (id, path) AS (SELECT id, ARRAY[id] FROM people WHERE id = :a
+			UNION ALL SELECT k.b, path || k.b FROM r JOIN knows k ON k.a = r.id @ WHERE k.b <> ALL (path) AND cardinality(path) <= #)
+			SELECT cardinality((SELECT path FROM r WHERE id = :b LIMIT 1))`,
+	},
+	{
+		name: "distance",
 		ours: `SELECT max(step) FROM shortest_path('social', :a, :b)`,
 		reference: `WITH RECURSIVE r (id, depth) AS (SELECT id, 0 FROM people WHERE id = :a
-			UNION SELECT k.b, depth + 1 FROM r JOIN knows k ON k.a = r.id @ WHERE depth < 10) SELECT (SELECT depth FROM r WHERE id = :b LIMIT 1)`,
+			UNION SELECT k.b, depth + 1 FROM r JOIN knows k ON k.a = r.id @ WHERE depth < #) SELECT (SELECT depth FROM r WHERE id = :b LIMIT 1)`,
 	},
 }
 
@@ -99,7 +108,8 @@ func (g *graphComparison) compare(q graphQuery) func(string) (Run, error) {
 		if *graphForeignKeys {
 			check = ""
 		}
-		servers, queries := []*server{g.ours, g.reference}, []string{q.ours, strings.ReplaceAll(q.reference, "@", check)}
+		depth := fmt.Sprint(math.Ceil(math.Log10(float64(graphVertices()))) + 3) // Almost no vertex is further away.
+		servers, queries := []*server{g.ours, g.reference}, []string{q.ours, strings.NewReplacer("@", check, "#", depth).Replace(q.reference)}
 		var scripts, answers [2]string
 		for i, s := range servers {
 			scripts[i] = filepath.Join(dir, fmt.Sprint(i, ".sql"))

@@ -16,6 +16,8 @@ type KeyedRead struct {
 	Slot   int
 	// Most is the number of keys up to which lookups are cheaper than reading Whole.
 	Most float64
+	// These estimates are set only with Probed: the rows of Whole, and the rows and microseconds per key.
+	Rows, RowsPerKey, WorkPerKey float64
 }
 
 // OpenKeys starts a read that returns at least the rows with the given keys, all of which the caller

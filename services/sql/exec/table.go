@@ -36,7 +36,7 @@ func (t *table) add(keys *value.Batch, row int) (n int, fresh bool) {
 	t.hashes = append(t.hashes, h)
 	t.slots[i] = int32(n + 1)
 	if 4*t.keys.N > 3*len(t.slots) {
-		t.grow()
+		t.resize(2 * len(t.slots))
 	}
 	return n, true
 }
@@ -57,8 +57,9 @@ func (t *table) findSlot(keys *value.Batch, row int, h uint64) int {
 	}
 }
 
-func (t *table) grow() {
-	t.slots = make([]int32, 2*len(t.slots))
+// resize changes the number of slots, which must be a power of two.
+func (t *table) resize(slots int) {
+	t.slots = make([]int32, slots)
 	mask := uint64(len(t.slots) - 1)
 	for n, h := range t.hashes {
 		i := h & mask

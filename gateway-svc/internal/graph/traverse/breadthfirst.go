@@ -106,10 +106,11 @@ func (l *levels) followMoves(ctx context.Context) error {
 	for _, m := range l.moves {
 		l.wantEdges(l.edgesAt(m.next), l.states[m.from].vertex)
 	}
+	known := len(l.vertices.places)
 	if err := l.fetchEdges(ctx); err != nil {
 		return err
 	}
-	l.current = len(l.states)
+	l.current, l.states = len(l.states), slices.Grow(l.states, len(l.vertices.places)-known) // Each new vertex gets a state.
 	for _, m := range l.moves {
 		set := l.edgesAt(m.next)
 		for e := set.first.get(l.states[m.from].vertex); e != 0; e = set.edges[e-1].next {

@@ -2,6 +2,7 @@ package traverse
 
 import (
 	"cmp"
+	"context"
 	"encoding/binary"
 	"slices"
 
@@ -40,17 +41,27 @@ func WidenKey(t value.Type) value.Type {
 	return t.Bare()
 }
 
-// number returns the number of the key in a row of keys, and assigns one if the key is new.
-func (n *numbering) number(table int, keys *value.Batch, row int) int32 {
-	t := n.keys[table]
-	if t == nil {
-		types := make([]value.Type, len(keys.Cols))
+func (n *numbering) keysOf(table int) *tableKeys {
+	if n.keys[table] == nil {
+		types := make([]value.Type, len(n.tables[table].Key))
 		for i := range types {
 			types[i] = WidenKey(n.tables[table].Key[i])
 		}
-		t = &tableKeys{KeyTable: exec.NewKeyTable(types)}
-		n.keys[table] = t
+		n.keys[table] = &tableKeys{KeyTable: exec.NewKeyTable(types)}
 	}
+	return n.keys[table]
+}
+
+// grow makes room for more keys of a table.
+func (n *numbering) grow(table, more int) {
+	t := n.keysOf(table)
+	t.Grow(more)
+	t.numbers, n.places = slices.Grow(t.numbers, more), slices.Grow(n.places, more)
+}
+
+// number returns the number of the key in a row of keys, and assigns one if the key is new.
+func (n *numbering) number(table int, keys *value.Batch, row int) int32 {
+	t := n.keysOf(table)
 	position, fresh := t.Add(keys, row)
 	if fresh {
 		t.numbers = append(t.numbers, int32(len(n.places)))
@@ -93,15 +104,24 @@ func (n *numbering) identity(number int32) value.Value {
 	return value.NewString(value.Bytea, string(b))
 }
 
-// sort orders numbers by table and key.
-func (n *numbering) sort(numbers []int32) {
+// sort orders numbers by table and key. After a cancellation, it treats all keys as equal, which ends the
+// sort in linear time.
+func (n *numbering) sort(ctx context.Context, numbers []int32) (err error) {
+	var pace pacer
 	slices.SortFunc(numbers, func(a, b int32) int {
+		if pace.isDue() {
+			err = ctx.Err()
+		}
+		if err != nil {
+			return 0
+		}
 		order := cmp.Compare(n.tableOf(a), n.tableOf(b))
 		for i := 0; order == 0 && i < len(n.tables[n.tableOf(a)].Key); i++ {
 			order = value.Compare(n.keyPart(a, i), n.keyPart(b, i))
 		}
 		return order
 	})
+	return err
 }
 
 func (n *numbering) bytes() int {
@@ -126,7 +146,7 @@ func (s byNumber[T]) get(number int32) (value T) {
 
 func (s *byNumber[T]) set(number int32, value T) {
 	if n := int(number) + 1; n > len(*s) {
-		*s = append(*s, make([]T, max(n, 64, len(*s)+len(*s)/2)-len(*s))...)
+		*s = append(*s, make([]T, max(n, 32, 2*len(*s))-len(*s))...)
 	}
 	(*s)[number] = value
 }

@@ -78,6 +78,15 @@ func (es *Edges) isIndexed() bool {
 	return !slices.ContainsFunc(es.Reads, func(r EdgeRead) bool { return r.Probed == nil })
 }
 
+// estimateStep returns the expected edges per vertex and the microseconds that reading them takes. Both
+// are 0 unless the edges have an index.
+func (es *Edges) estimateStep() (edges, work float64) {
+	for i := 0; i < len(es.Reads) && es.isIndexed(); i++ {
+		edges, work = edges+es.Reads[i].RowsPerKey, work+es.Reads[i].WorkPerKey
+	}
+	return edges, work
+}
+
 // explainVertices adds the reads of vs, which may be nil, to the inputs of n.
 func explainVertices(e *physical.Explainer, n *physical.ExplainNode, role string, vs *Vertices) {
 	for i := 0; vs != nil && i < len(vs.Reads); i++ {

@@ -41,6 +41,8 @@ func checkWeight(w float64) error {
 type side struct {
 	*call
 	set *edgeSet
+	// degree and work are the results of Edges.estimateStep.
+	degree, work float64
 	// via holds the vertex from which each vertex was reached, plus 1, or 0. The root has itself.
 	via      byNumber[int32]
 	frontier []int32
@@ -52,6 +54,7 @@ type side struct {
 
 func (c *call) newSide(edges *Edges, root int32) *side {
 	s := &side{call: c, set: c.addEdgeSet(edges), frontier: []int32{root}}
+	s.degree, s.work = edges.estimateStep()
 	s.via.set(root, root+1)
 	return s
 }
@@ -60,26 +63,31 @@ func (s *side) check(ctx context.Context) error {
 	return s.checkProgress(ctx, &s.held, 4*(cap(s.via)+cap(s.frontier))+8*(cap(s.distance)+cap(s.weight))+16*cap(s.queue))
 }
 
-// advance replaces the frontier with the vertices that are one edge further away. It does not check
-// that they exist, because the search may end before it needs most of them.
-func (s *side) advance(ctx context.Context) error {
-	from, err := s.keepExisting(ctx, s.frontier)
-	if err == nil {
+// expand adds the new vertices that are one edge away from the given ones to the frontier, and returns
+// them. It does not check that they exist, because the search may end before it needs most of them.
+func (s *side) expand(ctx context.Context, from []int32) (added []int32, err error) {
+	if from, err = s.keepExisting(ctx, from); err == nil {
 		err = s.loadEdges(ctx, s.set, from)
 	}
-	s.frontier = nil
-	for i := 0; err == nil && i < len(from); i++ {
-		for e := s.set.first.get(from[i]); e != 0; e = s.set.edges[e-1].next {
+	if err != nil {
+		return nil, err
+	}
+	before := len(s.frontier)
+	for _, v := range from {
+		for e := s.set.first.get(v); e != 0; e = s.set.edges[e-1].next {
 			if w := s.set.edges[e-1].to; s.via.get(w) == 0 {
-				s.via.set(w, from[i]+1)
+				s.via.set(w, v+1)
 				s.frontier = append(s.frontier, w)
 			}
 		}
 	}
-	if err != nil {
-		return err
-	}
-	return s.check(ctx)
+	return s.frontier[before:], s.check(ctx)
+}
+
+// takeFrontier returns the frontier and begins an empty one.
+func (s *side) takeFrontier() (level []int32) {
+	level, s.frontier = s.frontier, nil
+	return level
 }
 
 // isCheaper reports whether s should advance before other. Without an index, each level costs a scan.
@@ -87,7 +95,22 @@ func (s *side) isCheaper(other *side) bool {
 	if s.set.isIndexed() != other.set.isIndexed() {
 		return s.set.isIndexed()
 	}
-	return len(s.frontier)+len(s.queue) <= len(other.frontier)+len(other.queue)
+	return s.levelCost() <= other.levelCost()
+}
+
+func (s *side) levelCost() float64 { return float64(len(s.frontier)+len(s.queue)) * max(1, s.work) }
+
+// firstPart returns how many vertices of a level s should expand before it looks for a meeting with a
+// frontier of the given size. In a random graph, that many would meet it about every second time.
+func (s *side) firstPart(other int) int {
+	vertices := 0.0
+	for i := range s.existing.Reads {
+		vertices += s.existing.Reads[i].Rows
+	}
+	if s.degree == 0 || vertices == 0 {
+		return maxElements
+	}
+	return int(min(maxElements, max(4, vertices/(2*s.degree*float64(other)))))
 }
 
 // pathToRoot returns the vertices from v to the root.
@@ -130,26 +153,34 @@ func findShortestPath(ctx context.Context, c *call) (rowSource, error) {
 	}), nil
 }
 
-// meetByLevels returns a vertex on a path with the fewest edges, or io.EOF if there is no path. The
-// sides advance by whole levels, so all vertices at which they first meet give paths of the same length.
+// meetByLevels returns a vertex on a path with the fewest edges, or io.EOF if there is no path.
+//
+// One side expands a level while the other has only complete levels, so every vertex at which they first
+// meet gives a path of the same length. The last level is by far the largest, and the first meeting in it
+// is enough. A level that is likely to be the last is therefore read in parts of growing size.
 func meetByLevels(ctx context.Context, a, b *side) (int32, error) {
 	for len(a.frontier) > 0 && len(b.frontier) > 0 {
 		if !a.isCheaper(b) {
 			a, b = b, a
 		}
-		if err := a.advance(ctx); err != nil {
-			return 0, err
-		}
-		var met []int32
-		for _, v := range a.frontier {
-			if b.via.get(v) != 0 {
-				met = append(met, v)
+		for level, n := a.takeFrontier(), a.firstPart(len(b.frontier)); len(level) > 0; level, n = level[n:], 2*n {
+			n = min(n, len(level))
+			added, err := a.expand(ctx, level[:n])
+			if err != nil {
+				return 0, err
 			}
-		}
-		if met, err := a.keepExisting(ctx, met); err != nil {
-			return 0, err
-		} else if len(met) > 0 {
-			return met[0], nil
+			var met []int32
+			for _, v := range added {
+				if b.via.get(v) != 0 {
+					met = append(met, v)
+				}
+			}
+			if met, err = a.keepExisting(ctx, met); err != nil {
+				return 0, err
+			}
+			if len(met) > 0 {
+				return met[0], nil
+			}
 		}
 	}
 	return 0, io.EOF
@@ -279,13 +310,15 @@ func findNeighbors(_ context.Context, c *call) (rowSource, error) {
 			if distance == c.options[0].Int() || len(s.frontier) == 0 {
 				return 0, io.EOF
 			}
-			if err := s.advance(ctx); err != nil {
+			if _, err := s.expand(ctx, s.takeFrontier()); err != nil {
 				return 0, err
 			}
 			if s.frontier, err = c.keepExisting(ctx, s.frontier); err != nil {
 				return 0, err
 			}
-			c.vertices.sort(s.frontier)
+			if err := c.vertices.sort(ctx, s.frontier); err != nil {
+				return 0, err
+			}
 			pending = s.frontier
 		}
 		v, pending, results[0] = pending[0], pending[1:], value.NewInt(value.Int4, distance)

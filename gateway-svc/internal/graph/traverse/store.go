@@ -3,6 +3,7 @@ package traverse
 import (
 	"context"
 	"math"
+	"slices"
 
 	"nodedb.internal/gateway-svc/internal/physical"
 	"nodedb.internal/services/base/dberr"
@@ -272,6 +273,8 @@ func (s *store) splitEdges(es *Edges, r *EdgeRead, b *value.Batch) (from, to, ke
 func (s *store) addEdges(set *edgeSet, r *EdgeRead, b *value.Batch, all bool) {
 	s.countEdges(b.N)
 	from, to, keys, values := s.splitEdges(set.Edges, r, b)
+	set.edges = slices.Grow(set.edges, b.N)
+	s.vertices.grow(r.To, b.N)
 	// The foreign key may be younger than an old snapshot.
 	exists := r.ToExists && !s.x.OldSnapshot
 	for row := range b.N {

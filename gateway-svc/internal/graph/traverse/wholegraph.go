@@ -76,7 +76,9 @@ func (c *call) loadVertices(ctx context.Context, bytesPerVertex int) (*wholeGrap
 	for v := range g.order {
 		g.order[v] = int32(v)
 	}
-	c.vertices.sort(g.order)
+	if err := c.vertices.sort(ctx, g.order); err != nil {
+		return nil, err
+	}
 	for i, v := range g.order {
 		g.position[v] = int32(i)
 	}

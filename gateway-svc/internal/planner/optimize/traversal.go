@@ -95,6 +95,7 @@ func (t traversalLowerer) LowerRead(r logical.Rel, keys, out []logical.Column) (
 	l.Slot = t.NewSlot()
 	whole := t.lo.estimate(r)
 	read.Slot, read.Most = l.Slot, math.Ceil((whole.Work+whole.Rows*keepCost)/workPerKey(l))
+	read.Rows, read.RowsPerKey, read.WorkPerKey = whole.Rows, l.Estimate.Rows, l.Estimate.Work
 	if forced := t.lo.opt.LookupKeys; forced > 0 {
 		read.Most = float64(forced)
 	}
