@@ -19,12 +19,14 @@ import (
 // prepared area belongs to a prepare record. A committed area counts as row versions at the commit
 // timestamp, and is converted into real versions in the background.
 type area struct {
-	number     uint32
-	id         plan.TxnID
-	tx         *txn // owns the locks until the transaction is decided
-	colls      map[catalog.ID]bool
-	bytes      int64
-	indexBytes int64 // taken over from the transaction at its commit
+	number uint32
+	id     plan.TxnID
+	tx     *txn // owns the locks until the transaction is decided
+	colls  map[catalog.ID]bool
+	bytes  int64
+	// indexBytes is the index memory that is still reserved for a committed area. Each converted portion
+	// releases indexBytesPerPortion of it.
+	indexBytes, indexBytesPerPortion int64
 
 	rollbacks uint32 // number of rollbacks that undid spilled writes
 	limits    []uint32

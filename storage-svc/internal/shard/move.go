@@ -61,6 +61,8 @@ func (ea *spillAreas) movePart(a *area, from *mvcc.SpillArea, upper []byte, last
 	ent := s.proposer.openSeparate(func(dst []byte) []byte {
 		return entry.AppendMove(dst, a.resume, upper, from.Number, a.commit, a.limits)
 	})
+	a.indexBytes = max(0, a.indexBytes-a.indexBytesPerPortion)
+	s.recountIndexBytes()
 	if last {
 		s.proposer.setQuiet(ent, areaKey(s.id, a.number), nil)
 		ent.then = append(ent.then, func() {

@@ -227,7 +227,7 @@ func (ea *spillAreas) commitArea(ent *proposal, tx *txn, commit uint64) {
 		})
 	}
 	a.commit, a.entry, a.tx, tx.area = commit, ent.number, nil, nil
-	a.indexBytes, tx.indexBytes = tx.indexBytes, 0
+	a.indexBytes, a.indexBytesPerPortion, tx.indexBytes = tx.indexBytes, tx.indexBytes/(a.bytes/movePortion+1), 0
 	s.proposer.setQuiet(ent, areaKey(s.id, a.number), appendArea(nil, areaCommitted, a.id, commit, a.limits))
 	s.prepared.prepares.Add(1)
 	s.prepared.intentCount.Add(1)
