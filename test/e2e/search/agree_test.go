@@ -1,9 +1,12 @@
 package search
 
 import (
+	"bufio"
 	"fmt"
 	"math/rand/v2"
+	"net/http"
 	"slices"
+	"strconv"
 	"strings"
 	"testing"
 
@@ -30,9 +33,39 @@ func TestSearchesAgreeWithScansBesideWriters(t *testing.T) {
 	w.advance(length.Of(30, 100, 20_000))
 	w.stop()
 	w.check(t)
+	if searches, scans := indexCounter(t, n, "searches"), indexCounter(t, n, "scans"); searches < 100 || scans > searches/10 {
+		t.Errorf("the shadows have served %d searches, and %d others have scanned", searches, scans)
+	}
 	wantAgreement(s)
-	s.want("SELECT count(*), sum(rows), min(state), max(state) FROM nodedb_index_memory",
-		s.do("SELECT 3, count(v) + 2 * count(body), 'ready', 'ready' FROM notes"))
+	awaitReplicas(s, 1)
+}
+
+// indexCounter returns the value of the metric nodedb_index_NAME_total.
+func indexCounter(t *testing.T, n node, name string) (count int) {
+	t.Helper()
+	response, err := http.Get("http://" + n.MetricsAddr() + "/metrics")
+	if err != nil {
+		t.Fatal(err)
+	}
+	defer response.Body.Close()
+	for lines := bufio.NewScanner(response.Body); lines.Scan(); {
+		if fields := strings.Fields(lines.Text()); len(fields) == 2 && strings.HasPrefix(fields[0], "nodedb_index_"+name+"_total") {
+			value, err := strconv.ParseFloat(fields[1], 64)
+			if err != nil {
+				t.Fatal(err)
+			}
+			return int(value)
+		}
+	}
+	t.Fatalf("there is no counter of %s", name)
+	return 0
+}
+
+// replaceGIN makes the databases that the test starts afterwards use k for GIN indexes.
+func replaceGIN(t *testing.T, k kind.Kind) {
+	at := slices.Index(index.Kinds, kind.Kind(gin.Kind{}))
+	index.Kinds[at] = k
+	t.Cleanup(func() { index.Kinds[at] = gin.Kind{} })
 }
 
 // lossyKind is a GIN index whose shadow lacks the rows with the word w7.
@@ -43,9 +76,7 @@ func (lossyKind) CheckRow(_ *catalog.Index, parts []value.Value) (bool, error) {
 }
 
 func TestProbesFindAShadowThatLosesRows(t *testing.T) {
-	at := slices.Index(index.Kinds, kind.Kind(gin.Kind{}))
-	index.Kinds[at] = lossyKind{}
-	t.Cleanup(func() { index.Kinds[at] = gin.Kind{} })
+	replaceGIN(t, lossyKind{})
 	s := start(t).sql(t)
 	createNotes(s, 300)
 	var a agreement
@@ -53,6 +84,35 @@ func TestProbesFindAShadowThatLosesRows(t *testing.T) {
 	if faults := a.faults(); len(faults) == 0 || !strings.Contains(faults[0], "@@") {
 		t.Errorf("the probes report %q, want missing matches", faults)
 	}
+}
+
+// fragileKind is a GIN index whose shadow panics at a row with the word boom.
+type fragileKind struct{ gin.Kind }
+
+type fragileShadow struct{ kind.Shadow }
+
+func (k fragileKind) NewShadow(x *catalog.Index) (kind.Shadow, error) {
+	s, err := k.Kind.NewShadow(x)
+	return fragileShadow{s}, err
+}
+
+func (s fragileShadow) Add(parts []value.Value) kind.RowNumber {
+	if strings.Contains(parts[0].Str(), "boom") {
+		panic("a planted fault")
+	}
+	return s.Shadow.Add(parts)
+}
+
+func TestSearchesScanAfterAShadowPanics(t *testing.T) {
+	replaceGIN(t, fragileKind{})
+	s := start(t).sql(t)
+	createNotes(s, 300)
+	s.do("INSERT INTO notes VALUES (0, 0, 'boom')")
+	awaitAnswer(s, "SELECT index_name FROM nodedb_index_memory WHERE state = 'failed'", "notes_words")
+	s.do(insertNotes(250, 350, 7))
+	wantAgreement(s)
+	s.want("SELECT id FROM notes WHERE to_tsvector('simple', body) @@ 'boom'", "0")
+	s.want("REINDEX INDEX notes_words", "XX000")
 }
 
 func TestOnlyItsOwnTransactionFindsAWrite(t *testing.T) {

@@ -58,7 +58,7 @@ func TestSearchesAgreeWithScansThroughFaults(t *testing.T) {
 		leader.Start()
 	}
 
-	// A new node gets its replicas as Raft snapshots, and comes to lead one of them.
+	// The leader's replica of a shard moves to a new node, which gets it as a Raft snapshot.
 	added, home := c.Add(cluster.Storage), c.Home()
 	c.MoveReplica(home.ID, home.Leader, added.Name)
 	c.AwaitShards(func(s rpcclient.ShardStatus) bool { return s.ID != home.ID || slices.Contains(s.Replicas, added.Name) })
@@ -87,6 +87,10 @@ func TestFollowerWithLittleIndexMemoryLimitsWrites(t *testing.T) {
 	s.do(insertNotes(200, 400, 7))
 	c.Heal()
 	awaitReplicas(s, 3)
+
+	// An index that only the follower has no room for is refused.
+	s.do("CREATE TABLE large (id int PRIMARY KEY, words tsvector)", "INSERT INTO large SELECT i, 'word' FROM generate_series(1, 10000) i")
+	s.want("CREATE INDEX ON large USING gin (words)", "53200")
 
 	// The leader has room for any of these statements.
 	await(t, "the leader to learn of the limit", func() bool {
