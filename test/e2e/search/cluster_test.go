@@ -51,11 +51,12 @@ func TestSearchesAgreeWithScansThroughFaults(t *testing.T) {
 			return len(built) > 0 || s.do("SELECT count(*) FROM pg_stat_progress_create_index") != "0"
 		})
 		leader.Kill()
+		w.advance(steps)
+		leader.Start()
 		if answer := <-built; answer != "REINDEX" {
 			t.Fatalf("REINDEX: %s", answer)
 		}
 		w.advance(steps)
-		leader.Start()
 	}
 
 	// The leader's replica of a shard moves to a new node, which gets it as a Raft snapshot.
