@@ -18,7 +18,7 @@ var comparisons = map[string]string{
 }
 
 // filterSQL translates a filter into conditions that must all hold. A filter is a JSON object that
-// maps each field to a value that it must equal, or to an object of operators and their operands:
+// maps each column to a value that it must equal, or to an object of operators and their operands:
 //
 //	{"lang": "en", "year": {"gte": 2020, "lt": 2024}, "deleted_at": null}
 func (s *Statement) filterSQL(filter string) (conditions []string, err error) {
@@ -34,11 +34,11 @@ func (s *Statement) filterSQL(filter string) (conditions []string, err error) {
 		return nil, invalidParameterError("a filter must be a JSON object with at most %d fields", maxConditions)
 	}
 	for i := range fields.Len() {
-		field, err := s.fieldSQL(fields.Key(i))
+		column, err := s.columnNamed(fields.Key(i))
 		if err != nil {
 			return nil, err
 		}
-		operators := fields.Val(i)
+		field, operators := sql.QuoteName(column.Name), fields.Val(i)
 		if operators.Kind() != value.NodeObject {
 			conditions = append(conditions, s.comparisonSQL(field, "eq", operators))
 			continue
@@ -58,20 +58,6 @@ func (s *Statement) filterSQL(filter string) (conditions []string, err error) {
 		}
 	}
 	return conditions, nil
-}
-
-// fieldSQL returns the expression for a column, or for a field of a schemaless document. A field that
-// holds null counts as missing.
-func (s *Statement) fieldSQL(name string) (string, error) {
-	if s.rest == nil || s.isColumn(name) {
-		_, err := s.columnNamed(name)
-		return sql.QuoteName(name), err
-	}
-	key, err := value.ToJSON(value.NewText(name), nil)
-	if err != nil {
-		return "", err
-	}
-	return "nullif(jsonb_extract_path(" + sql.QuoteName(s.rest.Name) + ", " + s.addParam(value.JSONRoot(key)) + "::text), 'null')", nil
 }
 
 func (s *Statement) comparisonSQL(field, operator string, operand value.Node) string {

@@ -6,7 +6,6 @@ import (
 
 	"nodedb.internal/services/schema/catalog"
 	"nodedb.internal/services/sql/expr"
-	"nodedb.internal/services/sql/expr/textsearch"
 	"nodedb.internal/services/sql/value"
 )
 
@@ -396,8 +395,6 @@ func (d *deparser) writeConstant(e *expr.Const) {
 	}
 	s := value.TextOf(e.Value, d.env())
 	switch e.Typ.Kind {
-	case value.Regconfig, value.Regdictionary:
-		s = value.TextOf(e.Value, &value.Env{RegName: textsearch.ObjectName})
 	case value.Regclass:
 		if d.names != nil {
 			if n := d.names.RegName(value.Regclass, uint32(e.Value.Int())); n != "" {

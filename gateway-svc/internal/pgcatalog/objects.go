@@ -7,7 +7,6 @@ import (
 	"nodedb.internal/services/base/dberr"
 	"nodedb.internal/services/schema/catalog"
 	"nodedb.internal/services/sql/expr"
-	"nodedb.internal/services/sql/expr/textsearch"
 	"nodedb.internal/services/sql/value"
 )
 
@@ -214,8 +213,6 @@ func (o *Objects) RegName(k value.Kind, oid uint32) string {
 				return op.Name
 			}
 		}
-	case value.Regconfig, value.Regdictionary:
-		return textsearch.ObjectName(k, oid)
 	case value.Regnamespace:
 		for _, s := range append([]string{pgCatalog, information}, userSchemaNames(o.snap)...) {
 			if namespaceOID(o.snap, s) == oid {
@@ -250,8 +247,6 @@ func (o *Objects) RegOID(k value.Kind, name string) (uint32, error) {
 		return o.resolveProcedure(name)
 	case value.Regoper:
 		return o.resolveOperator(name)
-	case value.Regconfig, value.Regdictionary:
-		return textsearch.ObjectOID(k, name)
 	}
 	parts, err := splitName(name)
 	if err != nil {

@@ -4,7 +4,6 @@ import (
 	"strings"
 
 	"nodedb.internal/services/base/dberr"
-	"nodedb.internal/services/sql/expr/textsearch"
 	"nodedb.internal/services/sql/value"
 )
 
@@ -28,13 +27,11 @@ func builtinName(k value.Kind, oid uint32) string {
 		if op := catalogue().opByID[oid]; op != nil {
 			return op.Name
 		}
-	case value.Regconfig, value.Regdictionary:
-		return textsearch.ObjectName(k, oid)
 	}
 	return ""
 }
 
-// builtinOID is the inverse of builtinName for regtype, regproc, regconfig and regdictionary.
+// builtinOID is the inverse of builtinName for regtype and regproc.
 func builtinOID(k value.Kind, name string) (uint32, error) {
 	switch k {
 	case value.Regtype:
@@ -42,8 +39,6 @@ func builtinOID(k value.Kind, name string) (uint32, error) {
 			return t.OID(), nil
 		}
 		return 0, value.NoType(name)
-	case value.Regconfig, value.Regdictionary:
-		return textsearch.ObjectOID(k, name)
 	case value.Regproc:
 		switch fs := catalogue().byName[strings.TrimPrefix(name, "pg_catalog.")]; len(fs) {
 		case 0:

@@ -345,7 +345,7 @@ func TestWalkAndRewrite(t *testing.T) {
 // An implemented function must not remain in the list of unsupported functions.
 func TestUnoffered(t *testing.T) {
 	names := strings.Fields(unoffered)
-	if len(names) < 1000 || !Unoffered("ts_rank") || Unoffered("upper") || Unoffered("nope") || Unoffered("") {
+	if len(names) < 1000 || !Unoffered("ts_stat") || Unoffered("upper") || Unoffered("nope") || Unoffered("") {
 		t.Errorf("%d names", len(names))
 	}
 	for _, n := range names {

@@ -192,9 +192,6 @@ func withPosition(err error, pos int) error {
 }
 
 func readLiteral(s string, to value.Type, explicit bool) (value.Value, error) {
-	if textsearch.IsObjectKind(to.Kind) {
-		return value.Parse(to, s, &value.Env{RegOID: textsearch.ObjectOID})
-	}
 	v, err := jsonpath.ParseText(to.Bare(), s, nil)
 	if err != nil || to.Mod == 0 {
 		return v, err

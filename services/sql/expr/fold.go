@@ -247,6 +247,10 @@ func volatilityOf(e Expr, ofInvoke Volatility) Volatility {
 			if castIsStable(x) {
 				weaken(Stable)
 			}
+		case *Quantified:
+			if f := Lookup(x.Op); f != nil {
+				weaken(f.Volatility)
+			}
 		case *Subquery, *OuterRef:
 			weaken(Stable)
 		}

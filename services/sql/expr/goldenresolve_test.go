@@ -9,6 +9,7 @@ import (
 	"testing"
 
 	"nodedb.internal/services/base/dberr"
+	"nodedb.internal/services/sql/expr/extension"
 	"nodedb.internal/services/sql/value"
 )
 
@@ -113,7 +114,11 @@ func TestGoldenOperatorTypes(t *testing.T) {
 			if p.l != "" {
 				l = sigType(p.l)
 			}
-			got := resolveAnswer(ResolveOperator(parts[0], l, sigType(p.r)))
+			res, err := ResolveOperator(parts[0], l, sigType(p.r))
+			got := resolveAnswer(res, err)
+			if err == nil && extension.Of(res.Func.Name) != nil {
+				got = "!" // PostgreSQL was asked without extensions, and the binder checks for them.
+			}
 			w := want[p]
 			if w == "" {
 				w = "!"

@@ -90,7 +90,7 @@ var Configs = []*Config{
 	newLanguage(14130, "norwegian", norwegian.Stem),
 	newLanguage(14132, "portuguese", portuguese.Stem),
 	newLanguage(14134, "romanian", romanian.Stem),
-	newLanguage(14136, "russian", russian.Stem).withEnglishForASCII(),
+	newLanguage(14136, "russian", stemRussian).withEnglishForASCII(),
 	newLanguage(14138, "spanish", spanish.Stem),
 	newLanguage(14140, "swedish", swedish.Stem),
 	newLanguage(14142, "tamil", tamil.Stem),
@@ -104,6 +104,12 @@ var missingLanguages = strings.Fields("armenian basque catalan greek hindi indon
 func newLanguage(oid uint32, name string, stem func(*snowballstem.Env) bool) *Config {
 	stemmer := newStemmer(oid+1, name, stem)
 	return &Config{oid, name, DefaultParserOID, stemmer, stemmer, simpleDictionary}
+}
+
+// stemRussian treats ё as е, as the newer stemmer in PostgreSQL does.
+func stemRussian(env *snowballstem.Env) bool {
+	env.SetCurrent(strings.ReplaceAll(env.Current(), "ё", "е"))
+	return russian.Stem(env)
 }
 
 func (c *Config) withEnglishForASCII() *Config {

@@ -54,7 +54,7 @@ func Parse(t Type, s string, env *Env) (Value, error) {
 	case OID, XID, CID:
 		return parseOID(t.Kind, s)
 	case Regclass, Regtype, Regproc, Regnamespace, Regrole, Regprocedure, Regoper, Regconfig, Regdictionary:
-		return parseReg(t.Kind, s, env.orDefault())
+		return parseReg(t.Kind, s, namesOf(t.Kind, env))
 	case Int2Vector:
 		return parseIntVector(t.Kind, Int2, s)
 	case OIDVector:
@@ -108,7 +108,7 @@ func AppendText(dst []byte, v Value, env *Env) []byte {
 	case Record:
 		return appendRecord(dst, v, env)
 	case Regclass, Regtype, Regproc, Regnamespace, Regrole, Regprocedure, Regoper, Regconfig, Regdictionary:
-		return appendReg(dst, v, env.orDefault())
+		return appendReg(dst, v, namesOf(v.kind, env))
 	case Bit, Varbit:
 		return appendBits(dst, v.s)
 	case Vector, HalfVec:

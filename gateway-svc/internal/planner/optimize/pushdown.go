@@ -80,6 +80,10 @@ func CanPushDown(e expr.Expr) (ok, dynamic bool) {
 			case !columns && (e.Typ.Kind == value.TSQuery || e.Typ.Kind == value.TSVector): // too slow to repeat for each row
 				dynamic = true
 			}
+		case *expr.Quantified:
+			if f := expr.Lookup(e.Op); f != nil && f.Volatility == expr.Stable {
+				ok, dynamic = ok && !columns, true
+			}
 		case *expr.Cast:
 			if expr.VolatilityOf(&expr.Cast{X: &expr.Column{Typ: e.X.Type()}, To: e.To, Explicit: e.Explicit}) != expr.Immutable {
 				if columns {

@@ -71,12 +71,14 @@ func currentConfig(c *fn.Ctx) (value.Value, error) {
 	return value.NewInt(value.Regconfig, int64(config.OID)), nil
 }
 
+func init() { value.TextSearchNames = value.Env{RegName: objectName, RegOID: objectOID} }
+
 // IsObjectKind reports whether k is regconfig or regdictionary. All objects of those types are built
 // in, so their names mean the same in every session.
 func IsObjectKind(k value.Kind) bool { return k == value.Regconfig || k == value.Regdictionary }
 
-// ObjectName returns the name of a configuration or a dictionary, or "" if there is none.
-func ObjectName(k value.Kind, oid uint32) string {
+// objectName returns the name of a configuration or a dictionary, or "" if there is none.
+func objectName(k value.Kind, oid uint32) string {
 	if config, err := fulltext.ConfigByOID(oid); err == nil && k == value.Regconfig {
 		return config.Name
 	}
@@ -89,9 +91,9 @@ func ObjectName(k value.Kind, oid uint32) string {
 	return ""
 }
 
-// ObjectOID is the inverse of ObjectName. The dictionary unaccent can be qualified with any schema,
+// objectOID is the inverse of objectName. The dictionary unaccent can be qualified with any schema,
 // because its extension can be created in any.
-func ObjectOID(k value.Kind, name string) (uint32, error) {
+func objectOID(k value.Kind, name string) (uint32, error) {
 	if k == value.Regconfig {
 		config, err := fulltext.ConfigNamed(name)
 		if err != nil {
