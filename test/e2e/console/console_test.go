@@ -50,6 +50,7 @@ func TestConsole(t *testing.T) {
 	v.collections()
 	v.series()
 	v.graphs()
+	v.search()
 	v.activity()
 	v.anotherUser()
 }
@@ -204,6 +205,41 @@ func (v visit) series() {
 	v.choose("Time range", 4)
 	v.see("circle", ": 4242")
 	v.checkPage("series-markup")
+}
+
+const library = `
+CREATE EXTENSION IF NOT EXISTS vector;
+CREATE TABLE books (id int PRIMARY KEY, title text, shelf text, embedding vector(2));
+INSERT INTO books VALUES (1, 'Consensus in distributed databases', 'a', '[1,0]'), (2, 'Databases of <u>x</u>', '<u>x</u>', '[0,1]'), (3, 'Gardening', 'b', '[1,1]');
+CREATE INDEX "<u>y</u>" ON books USING search (title);
+CREATE INDEX books_embedding ON books USING hnsw (embedding vector_l2_ops)`
+
+func (v visit) search() {
+	v.use("nav a", "Search")
+	v.see(".empty", "USING search")
+	for sql := range strings.SplitSeq(library, ";") {
+		check(v.t, v.exec(sql))
+	}
+	v.use("nav a", "SQL")
+	v.see("textarea", "")
+	v.use("nav a", "Search")
+	v.write("[name=text]", "databases")
+	v.press("Enter")
+	v.see("footer", "2 hits")
+	v.write("[name=vector]", "[1, 1")
+	v.press("Enter")
+	v.see("[role=alert]", "not valid JSON")
+	v.write("[name=vector]", "[1, 1]")
+	v.press("Enter")
+	v.see("[aria-label=Hits] td", "Gardening")
+	v.see("[aria-label=Hits] td", markup)
+	v.see("[aria-label=Indexes] td", "<u>y</u>")
+	v.see("[aria-label=Indexes] .good", "ready")
+	v.see("[aria-label='Index memory'] .share", "")
+	v.checkPage("search")
+	v.write("[name=filter]", `{"shelf": "b"}`)
+	v.press("Enter")
+	v.see("footer", "1 hit ")
 }
 
 func (v visit) activity() {

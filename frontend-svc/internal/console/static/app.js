@@ -5,6 +5,7 @@ import {cluster} from './cluster.js';
 import {collections} from './collections.js';
 import {fill, h} from './dom.js';
 import {graphs} from './graphs.js';
+import {search} from './search.js';
 import {series} from './series.js';
 import {forget, sql} from './sql.js';
 import {brand, button, icon, note, toast} from './widgets.js';
@@ -18,6 +19,7 @@ const pages = [
   {name: 'activity', title: 'Activity', draw: activity},
   {name: 'series', title: 'Time series', draw: series},
   {name: 'graphs', title: 'Graphs', draw: graphs},
+  {name: 'search', title: 'Search', draw: search},
 ];
 
 const app = document.getElementById('app'), root = document.documentElement;
@@ -36,7 +38,7 @@ function become(who) {
 }
 
 function frame() {
-  const [name, search] = location.hash.slice(1).split('?');
+  const [name, parameters] = location.hash.slice(1).split('?');
   const offered = pages.filter(p => user.superuser || !p.superuser);
   const page = offered.find(p => p.name === name) ?? offered[0];
   const tool = (name, title, onclick) => button(icon(name), onclick, {title, 'aria-label': title});
@@ -46,7 +48,7 @@ function frame() {
       h('nav', {'aria-label': 'Pages'}, offered.map((p, i) =>
         h('a', {href: '#' + p.name, accesskey: i + 1, 'aria-current': p === page && 'page'}, icon(p.name), p.title))),
       h('div.account', h('span', user.user), tool('theme', 'Light or dark', flip), tool('out', 'Log out', logout))),
-    h('main', {tabindex: -1}, page.draw({user, params: new URLSearchParams(search), signal: shown.signal})));
+    h('main', {tabindex: -1}, page.draw({user, params: new URLSearchParams(parameters), signal: shown.signal})));
 }
 
 function login() {
