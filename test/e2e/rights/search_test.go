@@ -23,6 +23,7 @@ func TestSearches(t *testing.T) {
 	s := matrix(t)
 	admin := s.admin(t)
 	admin.must(t, `
+		CREATE EXTENSION vector;
 		CREATE TABLE m.found (id int PRIMARY KEY, v text, body text, embedding vector(2));
 		CREATE INDEX ON m.found USING search (body);
 		CREATE INDEX ON m.found USING hnsw (embedding vector_l2_ops);
@@ -31,7 +32,7 @@ func TestSearches(t *testing.T) {
 		CREATE POLICY everything ON m.found TO m_granted USING (true);
 		CREATE POLICY open ON m.found TO m_policy USING (v = 'open');
 		GRANT SELECT ON m.found TO m_granted, m_policy`)
-	defer admin.must(t, "DROP TABLE m.found")
+	defer admin.must(t, "DROP TABLE m.found; DROP EXTENSION vector")
 	admin.must(t, "INSERT INTO m.found VALUES (1, 'open', 'word and others', '[1,1]'), (2, 'secret', 'word word', '[1,0]')")
 	for _, column := range columns {
 		native, err := client.Connect(bounded(t), client.Config{Addrs: []string{s.addr("native")}, User: column.user, Password: password, ConnectTimeout: waitTimeout})
