@@ -6,6 +6,7 @@ import (
 	"testing"
 
 	"nodedb.internal/embedded"
+	"nodedb.internal/services/testkit/length"
 )
 
 // fillNotes inserts notes, step at a time, until the index memory is full. It returns the last ID.
@@ -24,6 +25,7 @@ func fillNotes(s session, after, step int) int {
 }
 
 func TestFullIndexMemoryRefusesOnlyNewValues(t *testing.T) {
+	length.Long(t)
 	cfg := embedded.Config{Dir: t.TempDir(), IndexMemory: 1 << 20}
 	n := startWith(t, cfg)
 	s := n.sql(t)
