@@ -45,7 +45,7 @@ var clientCodes = map[dberr.Code]dberr.Code{
 
 // ClientError is an error in the form in which clients receive it. It is the same for all protocols.
 type ClientError struct {
-	// Error always has a Message. If the original error had no Hint, it has the code's default
+	// Error has a Message, unless RAISE has left it empty. If the original error had no Hint, it has the code's default
 	// advice.
 	*dberr.Error
 	// Info contains the representation of the code in each protocol.
@@ -62,7 +62,7 @@ func ToClientError(err error) ClientError {
 		e.Code = code
 	}
 	info := *e.Code.Info()
-	if info.SQLState = e.ReportedState(); e.Code != dberr.RaiseException { // RAISE can have an empty message.
+	if info.SQLState = e.ReportedState(); e.State == "" { // RAISE can have an empty message.
 		e.Message = cmp.Or(e.Message, info.Name)
 	}
 	return ClientError{Error: &e, Info: info, Fatal: fatalCodes[e.Code]}

@@ -15,6 +15,7 @@ import (
 	"nodedb.internal/services/rpc/wire"
 	"nodedb.internal/services/schema/catalog"
 	"nodedb.internal/services/sql/value"
+	"nodedb.internal/services/testkit/length"
 )
 
 // steeredServer is a database in which a test can fail or delay one request to storage.
@@ -98,6 +99,7 @@ func (s *steeredServer) failOnce(c *client, table string, code dberr.Code) {
 }
 
 func TestRoutinesUnderFaults(t *testing.T) {
+	length.Long(t)
 	s := startSteered(t)
 	for name, test := range map[string]func(s *steeredServer, c *client){
 		"whole_statement_is_retried":  wholeStatementIsRetried,

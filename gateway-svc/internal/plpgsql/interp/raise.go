@@ -177,9 +177,9 @@ func (f *frame) report(severity string, e *dberr.Error) error {
 	return f.m.host.Notice(severity, e.WithContext("%s", f.m.Context()))
 }
 
-// checkTargetCount applies the check strict_multi_assignment.
-func (f *frame) checkTargetCount(targets, columns int) error {
-	if targets == columns {
+// checkTargetCount applies the check strict_multi_assignment. row is nil if the query had none.
+func (f *frame) checkTargetCount(targets int, row []value.Value) error {
+	if row == nil || targets == len(row) {
 		return nil
 	}
 	severity := ExtraCheck(f.m.host.Setting, "strict_multi_assignment")

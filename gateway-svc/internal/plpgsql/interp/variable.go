@@ -189,14 +189,14 @@ func (f *frame) assignField(to syntax.Target, v value.Value, from *Type) error {
 // NULL in all columns. The values must not change later.
 func (f *frame) assignRow(targets []syntax.Target, t *Type, row []value.Value) error {
 	if to := targets[0]; len(targets) == 1 && to.Field == "" && f.declared[to.Var.Slot].IsRow() {
-		if row == nil {
-			row = make([]value.Value, len(t.Fields))
-		}
 		want := f.declared[to.Var.Slot]
 		if want.isAnyRecord() {
+			if row == nil {
+				row = make([]value.Value, len(t.Fields))
+			}
 			return f.assign(to, value.NewComposite(t.Fields, row), t)
 		}
-		if err := f.checkTargetCount(len(want.Fields), len(row)); err != nil {
+		if err := f.checkTargetCount(len(want.Fields), row); err != nil {
 			return err
 		}
 		v, err := f.buildRow(t.Fields, row, want)
@@ -208,7 +208,7 @@ func (f *frame) assignRow(targets []syntax.Target, t *Type, row []value.Value) e
 		}
 		return f.store(to.Var.Slot, v)
 	}
-	if err := f.checkTargetCount(len(targets), len(t.Fields)); err != nil {
+	if err := f.checkTargetCount(len(targets), row); err != nil {
 		return err
 	}
 	for i, to := range targets {
