@@ -4,6 +4,7 @@ import (
 	"context"
 	"io"
 	"slices"
+	"sync"
 
 	"nodedb.internal/services/schema/plan"
 	"nodedb.internal/services/sql/exec"
@@ -40,8 +41,7 @@ type aggregator struct {
 	// The first key that is out of order fills positions and sets indexed.
 	indexed   bool
 	positions map[groupKey]int32
-	groups    []group
-	states    []fieldState // len(needs) for each group
+	*groupMemory
 
 	// The rows of segment before row have been added.
 	segment *store.Segment
@@ -49,6 +49,24 @@ type aggregator struct {
 	ended   bool
 	sent    int // groups
 	out     []value.Value
+}
+
+// groupMemory holds the groups of an aggregator. Scans reuse it, because growing it again would take a
+// tenth of the time of a query that is answered from block headers.
+type groupMemory struct {
+	groups []group
+	states []fieldState // len(needs) for each group
+}
+
+var groupMemories = sync.Pool{New: func() any { return new(groupMemory) }}
+
+// release returns the groups' memory for reuse. The aggregator must not be used afterwards.
+func (a *aggregator) release() {
+	if a.groupMemory != nil {
+		a.groups, a.states = a.groups[:0], a.states[:0]
+		groupMemories.Put(a.groupMemory)
+		a.groupMemory = nil
+	}
 }
 
 // needs says what the calls read of one field.
@@ -114,6 +132,7 @@ func newAggregator(l *layout, src *plan.Source, input *segments, c *expr.Ctx) *a
 	if a.tags, err = l.compileForSeries(ofTags); err != nil {
 		return nil // The general operators report the same error.
 	}
+	a.groupMemory = groupMemories.Get().(*groupMemory)
 	if len(src.Aggregate.GroupBy) == 0 {
 		a.findGroup(groupKey{}) // This group exists even without rows.
 	}

@@ -65,7 +65,12 @@ func HasRowsWithoutSeries(op *plan.SeriesScan) bool {
 }
 
 // Close frees the scan.
-func (s *Scan) Close() error { return s.segments.reader.Close() }
+func (s *Scan) Close() error {
+	if a, ok := s.output.(*aggregator); ok {
+		a.release()
+	}
+	return s.segments.reader.Close()
+}
 
 // Next fills b with the next rows.
 func (s *Scan) Next(ctx context.Context, b *value.Batch) error {
