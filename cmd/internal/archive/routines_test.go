@@ -1,9 +1,14 @@
 package archive
 
-import "testing"
+import (
+	"testing"
+
+	"nodedb.internal/services/testkit/length"
+)
 
 // Routines are restored with the objects that call them, although each side depends on the other.
 func TestRoutines(t *testing.T) {
+	length.Long(t)
 	d := start(t)
 	d.exec(
 		`CREATE ROLE clerk`, `CREATE TYPE mood AS ENUM ('sad', 'ok')`,

@@ -8,23 +8,23 @@ import (
 	"testing"
 )
 
-// routine is a kind that exists only in these tests. It shows what a new kind gets by declaring its
+// macro is a kind that exists only in these tests. It shows what a new kind gets by declaring its
 // header and its references.
-type routine struct {
+type macro struct {
 	ID                  ID
 	Version             uint32
 	Schema, Name, Owner string
 	Reads               ID
 }
 
-func defineRoutines(t *testing.T) *Kind[routine] {
-	t.Cleanup(func() { delete(kinds, "routine") })
-	return defineKind(Kind[routine]{
-		name: "routine", key: func(r *routine) string { return r.ID.Key() },
-		header: func(r *routine) header {
+func defineMacros(t *testing.T) *Kind[macro] {
+	t.Cleanup(func() { delete(kinds, "macro") })
+	return defineKind(Kind[macro]{
+		name: "macro", key: func(r *macro) string { return r.ID.Key() },
+		header: func(r *macro) header {
 			return header{id: r.ID, typ: "function", name: r.Name, owner: &r.Owner, schema: &r.Schema, version: &r.Version}
 		},
-		references: func(r *routine, w walker) { w.reportEntity(&r.Reads, WholeDependency, "table") },
+		references: func(r *macro, w walker) { w.reportEntity(&r.Reads, WholeDependency, "table") },
 	})
 }
 
@@ -50,11 +50,11 @@ func places(records []Record) (all []string) {
 }
 
 func TestEntitiesAreOrderedAndExcludeHiddenRecords(t *testing.T) {
-	routines, dropping := defineRoutines(t), descriptor(16400, 1, "dropping")
+	macros, dropping := defineMacros(t), descriptor(16400, 1, "dropping")
 	dropping.Life = Dropping
 	s := snapshotOf(
 		Collections.Put(descriptor(100000, 1, "b")), Collections.Put(descriptor(20000, 1, "a")), Collections.Put(dropping),
-		samples["type"], samples["extension"], samples["user"], routines.Put(&routine{ID: 16500, Name: "f"}),
+		samples["type"], samples["extension"], samples["user"], macros.Put(&macro{ID: 16500, Name: "f"}),
 	)
 	var got []string
 	for _, e := range s.Entities() {
@@ -69,22 +69,22 @@ func TestEntitiesAreOrderedAndExcludeHiddenRecords(t *testing.T) {
 }
 
 func TestChangingAnEntityMakesItsNextVersion(t *testing.T) {
-	f := routine{ID: 16500, Version: 3, Schema: "public", Name: "f", Owner: "ada"}
+	f := macro{ID: 16500, Version: 3, Schema: "public", Name: "f", Owner: "ada"}
 	original := f
-	e, _ := defineRoutines(t).Put(&f).Entity()
+	e, _ := defineMacros(t).Put(&f).Entity()
 	e, _ = e.WithOwner("bob").Entity()
-	got, want := *e.WithSchema("app").Value.(*routine), routine{ID: 16500, Version: 5, Schema: "app", Name: "f", Owner: "bob"}
+	got, want := *e.WithSchema("app").Value.(*macro), macro{ID: 16500, Version: 5, Schema: "app", Name: "f", Owner: "bob"}
 	if got != want || f != original {
 		t.Errorf("got %+v, want %+v; the original is now %+v", got, want, f)
 	}
 }
 
 func TestDependentsCrossKinds(t *testing.T) {
-	routines, child := defineRoutines(t), descriptor(16410, 1, "child")
+	macros, child := defineMacros(t), descriptor(16410, 1, "child")
 	child.ForeignKeys = []ForeignKey{{Name: "k", Parent: 16400}} // Only a part of the child needs the table.
 	s := snapshotOf(
 		Collections.Put(descriptor(16400, 1, "t")), Collections.Put(child), Collections.Put(viewOver(16420, "v", 16400)),
-		routines.Put(&routine{ID: 16430, Name: "f", Reads: 16420}), Collections.Put(viewOver(16440, "w", 16430)),
+		macros.Put(&macro{ID: 16430, Name: "f", Reads: 16420}), Collections.Put(viewOver(16440, "w", 16430)),
 	)
 	var got []string
 	for _, d := range s.Dependents(16400) {
@@ -129,7 +129,7 @@ func TestAutoDrops(t *testing.T) {
 
 func TestDanglingDependencies(t *testing.T) {
 	const missing ID = 17000
-	routines, existing := defineRoutines(t), snapshotOf(samples["collection"]).Targets()
+	macros, existing := defineMacros(t), snapshotOf(samples["collection"]).Targets()
 	child, dropping := descriptor(16410, 1, "child"), viewOver(16420, "v", missing)
 	child.ForeignKeys, dropping.Life = []ForeignKey{{Name: "k", Parent: missing}}, Dropping
 	for _, c := range []struct {
@@ -137,8 +137,8 @@ func TestDanglingDependencies(t *testing.T) {
 		record Record
 		want   int
 	}{
-		{"an existing target", routines.Put(&routine{ID: 16430, Reads: 16384}), 0},
-		{"a missing target", routines.Put(&routine{ID: 16430, Reads: missing}), 1},
+		{"an existing target", macros.Put(&macro{ID: 16430, Reads: 16384}), 0},
+		{"a missing target", macros.Put(&macro{ID: 16430, Reads: missing}), 1},
 		{"a missing parent table", Collections.Put(child), 1},
 		{"a table that is being dropped", Collections.Put(dropping), 0},
 		{"a missing grantor", Memberships.Put(&Membership{Member: FirstUser, Role: Monitor, Grantor: missing}), 0},

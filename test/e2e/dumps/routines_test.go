@@ -3,12 +3,14 @@ package dumps
 import (
 	"testing"
 
+	"nodedb.internal/services/testkit/length"
 	"nodedb.internal/services/testkit/peer"
 )
 
 // Routines and the objects that call them survive a copy to PostgreSQL and back, and psql describes them
 // identically everywhere.
 func TestRoutines(t *testing.T) {
+	length.Long(t)
 	const look = `
 		\df public.*
 		\df z.*
