@@ -101,6 +101,7 @@ func (set *vectorSet) wantRecall(s session, query string, passes func(id int) bo
 const vectorNearest = "SELECT id FROM items ORDER BY v <-> %s LIMIT 10"
 
 func TestVectorSearchesReturnEnoughRowsThatPass(t *testing.T) {
+	length.Long(t)
 	t.Parallel()
 	n := start(t)
 	s := n.sql(t)

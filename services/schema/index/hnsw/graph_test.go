@@ -20,6 +20,7 @@ import (
 	"nodedb.internal/services/sql/distance"
 	"nodedb.internal/services/sql/expr"
 	"nodedb.internal/services/sql/value"
+	"nodedb.internal/services/testkit/length"
 )
 
 // testIndex is a graph together with the vectors that it should contain.
@@ -221,6 +222,7 @@ func TestSearchesSkipRejectedRowsAndFindPendingOnes(t *testing.T) {
 }
 
 func TestRemovalKeepsRecallAndReusesNumbers(t *testing.T) {
+	length.Long(t)
 	x := newTestIndex(t, "vector_cosine_ops", 40)
 	x.addRandom(4000)
 	x.maintainFully()
