@@ -55,6 +55,9 @@ func (b *binder) planCreateIndex(p *physical.Prepared, q *ast.CreateIndex) error
 	}
 	var labels []string
 	for i := range q.Parts {
+		if err := checkClassParameters(q.Using, &q.Parts[i]); err != nil {
+			return err
+		}
 		part, name, err := b.indexPart(c, &q.Parts[i])
 		if err != nil {
 			return err

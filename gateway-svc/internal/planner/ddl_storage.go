@@ -88,6 +88,26 @@ func checkIndexParameters(method string, options []ast.Option) error {
 	return nil
 }
 
+// classParameters lists the options of PostgreSQL's GiST operator classes. They have no effect here.
+var classParameters = map[string]storageParameter{"siglen": {kind: integerParameter, low: 1, high: 2024}}
+
+// checkClassParameters checks the options of the operator class of an index part.
+func checkClassParameters(method string, p *ast.IndexPart) error {
+	for i := range p.OpOptions {
+		o := &p.OpOptions[i]
+		if method != "gist" {
+			return dberr.New(dberr.InvalidParameterValue, "operator class %s has no options", p.OpClass.Name)
+		}
+		if err := checkStorageParameter(classParameters, o); err != nil {
+			return err
+		}
+		if i > 0 { // There is only one valid option.
+			return dberr.New(dberr.InvalidParameterValue, "parameter \"%s\" specified more than once", o.Name)
+		}
+	}
+	return nil
+}
+
 func checkStorageParameter(known map[string]storageParameter, o *ast.Option) error {
 	p, ok := known[o.Name]
 	switch {
