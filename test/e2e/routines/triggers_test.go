@@ -31,6 +31,7 @@ func TestTriggers(t *testing.T) {
 		"cached_cascade": testNewTriggerOnAGrandchild, "skipped_cascade": testSkippedCascadeLeavesNoOrphan,
 		"folding": testFoldedAndFiredTriggersAgree, "documents": testDocumentOperationsFireTriggers,
 		"deferred": testDeferredTriggers, "limits": testTriggerLimits, "many_rows": testTriggersOnManyRows,
+		"explain": testExplainAnalyzeFiresTriggers,
 	} {
 		t.Run(name, func(t *testing.T) { test(t, db) })
 	}
@@ -143,6 +144,19 @@ func testNewTriggerOnAGrandchild(t *testing.T, db *cluster.Database) {
 	admin.do("CREATE TRIGGER a AFTER DELETE ON grandchild FOR EACH ROW EXECUTE FUNCTION say()")
 	c.do("DELETE FROM parent WHERE id = 4")
 	c.wantFired("AFTER DELETE (4) <NULL>")
+}
+
+func testExplainAnalyzeFiresTriggers(t *testing.T, db *cluster.Database) {
+	c := connectToSchema(t, db.DSN())
+	c.do(createSay + threeGenerations + `CREATE TRIGGER a AFTER DELETE ON grandchild FOR EACH ROW EXECUTE FUNCTION say();
+		CREATE TRIGGER b BEFORE INSERT ON parent FOR EACH ROW EXECUTE FUNCTION say();
+		CREATE TRIGGER a AFTER INSERT ON parent EXECUTE FUNCTION say()`)
+	c.do("EXPLAIN INSERT INTO parent VALUES (10)")
+	c.wantFired()
+	c.do("EXPLAIN ANALYZE INSERT INTO parent VALUES (10)")
+	c.wantFired("BEFORE INSERT <NULL> (10)", "AFTER INSERT <NULL> <NULL>")
+	c.do("EXPLAIN ANALYZE DELETE FROM parent WHERE id = 1")
+	c.wantFired("AFTER DELETE (1) <NULL>")
 }
 
 func testSkippedCascadeLeavesNoOrphan(t *testing.T, db *cluster.Database) {
