@@ -33,7 +33,7 @@ func operations(t plan.Table) (all []operation) {
 			&plan.PointGet{Source: source}, &plan.Scan{Source: source}, &plan.RangeScan{Source: source}, &plan.IndexLookup{Source: source},
 			&plan.Expand{Source: source}, &plan.Owners{Table: t}, &plan.KVGet{Table: t}, &plan.KVScan{Table: t},
 			&plan.KeyspaceRun{Table: t, Privileges: catalog.SelectPrivilege}, &plan.KeyspaceAwait{Table: t}, &plan.KeyspaceGet{Table: t}, &plan.KeyspaceScan{Table: t},
-			&plan.SeriesScan{Source: source},
+			&plan.SeriesScan{Source: source}, &plan.Search{Source: source}, &plan.SearchCounts{Source: source},
 		},
 		catalog.InsertPrivilege: {
 			&plan.PointInsert{Write: write}, &plan.PointUpsert{Write: write}, &plan.BatchInsert{Write: write}, &plan.Claim{Table: t},
@@ -48,7 +48,7 @@ func operations(t plan.Table) (all []operation) {
 		catalog.DeletePrivilege:   {&plan.PointDelete{Source: source}, &plan.BulkDelete{Source: source}, &plan.KVDelete{Table: t}, &plan.SeriesDelete{Source: source}},
 		catalog.TruncatePrivilege: {&plan.Truncate{Table: t}},
 		0: {
-			&plan.Statistics{Table: t}, &plan.Size{}, &plan.Locking{}, &plan.Feed{},
+			&plan.Statistics{Table: t}, &plan.Size{}, &plan.Locking{}, &plan.Feed{}, &plan.ReportShadows{},
 			&plan.DrawValues{Table: t}, &plan.ReadSequence{Table: t}, &plan.SetSequence{Table: t}, &plan.ReturnValues{Table: t},
 			&plan.Prepare{}, &plan.Decide{}, &plan.Resolve{}, &plan.Commit{}, &plan.Inquire{}, &plan.Settle{}, &plan.Renew{}, &plan.Release{},
 		},
@@ -59,6 +59,7 @@ func operations(t plan.Table) (all []operation) {
 	}
 	for _, op := range []plan.Op{
 		&plan.BackfillIndex{Table: t}, &plan.BackfillKeys{Table: t}, &plan.DropIndex{}, &plan.DropKeys{}, &plan.Floor{}, &plan.Cancel{},
+		&plan.AwaitShadow{Table: t},
 	} {
 		all = append(all, operation{op: op, jobs: true})
 	}
@@ -70,6 +71,9 @@ func operations(t plan.Table) (all []operation) {
 func (s *server) admits(ctx context.Context, t *testing.T, op plan.Op, by wire.Principal) bool {
 	req := &wire.ExecuteRequest{Shard: math.MaxUint32, Op: op, By: by}
 	_, err := s.env.Directory().Storage(s.env.Node()).Execute(ctx, req, nil)
+	if err == nil && op.Kind() == plan.KindReportShadows { // It needs no shard, and changes nothing.
+		return true
+	}
 	code := dberr.CodeOf(err)
 	if code != dberr.NoLeader && code != dberr.InsufficientPrivilege && code != dberr.InvalidAuthorization {
 		t.Errorf("%T by %+v: %v", op, by, err)
