@@ -33,6 +33,7 @@ func (b *binder) bindCall(s *scope, e *ast.Func) (expr.Expr, error) {
 	if x, err := bindPathLength(b, s, e); x != nil || err != nil {
 		return x, err
 	}
+	e = b.withoutVoidParams(e, false)
 	switch candidates, err := b.routinesOnPath(e.Schema, e.Name); {
 	case err != nil:
 		return nil, b.withPosition(err, e.Pos())
@@ -496,4 +497,26 @@ func aggVolatile(c *expr.AggCall) bool {
 		}
 	}
 	return c.Filter != nil && (logical.HasSubquery(c.Filter) || expr.IsVolatile(c.Filter))
+}
+
+// withoutVoidParams returns a call without the parameters of type void, which JDBC passes in the place
+// of results. A procedure takes an argument for each output parameter, so there they become NULL.
+func (b *binder) withoutVoidParams(e *ast.Func, procedure bool) *ast.Func {
+	isVoid := func(a ast.Expr) bool {
+		p, ok := a.(*ast.Param)
+		return ok && b.Variables == nil && 0 < p.Number && p.Number <= len(b.params) && b.params[p.Number-1].Kind == value.Void
+	}
+	if !slices.ContainsFunc(e.Args, isVoid) {
+		return e
+	}
+	call := *e
+	call.Args = nil
+	for _, a := range e.Args {
+		if !isVoid(a) {
+			call.Args = append(call.Args, a)
+		} else if procedure {
+			call.Args = append(call.Args, &ast.Literal{At: ast.At(a.Pos()), Kind: ast.NullLiteral})
+		}
+	}
+	return &call
 }

@@ -303,7 +303,7 @@ func (b *binder) planCall(p *physical.Prepared, q *ast.Call) error {
 	if q.Func.Schema != "" && !b.hasSchema(q.Func.Schema) {
 		return b.noSchema(q.Func.Schema, q.Func.Pos())
 	}
-	c, err := b.resolveRoutineCall(&scope{clause: clauseCall}, q.Func, candidates, true)
+	c, err := b.resolveRoutineCall(&scope{clause: clauseCall}, b.withoutVoidParams(q.Func, true), candidates, true)
 	if err != nil {
 		return err
 	}
