@@ -33,7 +33,7 @@ func (c *Collection) PlacementID() ID {
 
 // CanSharePlacement reports whether the collection can be on either side of PLACED WITH.
 func (c *Collection) CanSharePlacement() bool {
-	return c.Engine == Document && c.View == nil && !c.HiddenKey && len(c.PrimaryKey) > 0
+	return c.Engine.Has(Reshapes) && c.View == nil && !c.HiddenKey && len(c.PrimaryKey) > 0
 }
 
 // KeepPlacement must be called before a collection gets a new ID in a rewrite or a restore. It makes
