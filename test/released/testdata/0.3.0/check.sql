@@ -1,0 +1,14 @@
+select count(*), sum(id), max(name) from person;
+select * from no_key order by a;
+select id, embedding, small from passages order by embedding <-> '[8, 8, 8]' limit 3;
+select id from passages where search(body, 'river 500') > 0 order by search(body, 'river 500') desc, id limit 3;
+select count(*) from passages where words @@ to_tsquery('english', 'run & dog');
+select id, words, config from passages, saved_queries where words @@ query;
+select id from passages where body like '%rewritten%';
+select count(*) from passages where tags @> '{t8}';
+select count(*) from passages where doc @> '{"n": 8}';
+select * from graph_table (railway match (a where a.id = 1)-[t]->(b) columns (b.name, t.minutes)) order by minutes;
+select vertex, cost from shortest_path('railway', 1, 3, 'minutes') order by step;
+select twice(), sum_of_squares(n) from countdown(3) n;
+select * from orders where twice(total) = 84;
+select try_order();
