@@ -51,6 +51,14 @@ func TestOneLookupPerLevel(t *testing.T) {
 	s.wantPlan(explain(`(a WHERE a.id = 1)->{1,3}(b)`), "lookups: 3")
 }
 
+// A search from all leaves would scan the edges once for each group of them.
+func TestSearchFromAHubFollowsTheIndex(t *testing.T) {
+	s := start(t).sql(t)
+	createGraph(s, 2000, `SELECT 1, generate_series(2, 2000)`)
+	s.do(`DROP INDEX e_b_idx`)
+	s.wantPlan("EXPLAIN "+matches(`ANY (a WHERE a.id = 1)->+(b)`, `b.id`), "graph traversal", "!from: the last vertex")
+}
+
 // retrieval expands the nearest chunks over their links, and fuses both rankings. %s is the expansion.
 const retrieval = `WITH seed AS (SELECT id, row_number() OVER (ORDER BY d) AS r
 		FROM (SELECT id, embedding <-> '[700.1, 0]' AS d FROM chunks ORDER BY d LIMIT 20) s),

@@ -106,17 +106,18 @@ type expansion struct {
 	edges float64 // per vertex
 	work  float64 // per vertex, in microseconds
 	fixed float64 // per level, in microseconds: round trips, and scans where an index is missing
+	scan  float64 // the work of scanning all edges, which a large level does instead of lookups
 }
 
 func (in edgeInput) estimate(lo logical.TraversalLowerer) (x expansion) {
 	for i, s := range in.sources {
+		all := lo.Estimate(in.tables[i])
 		for _, end := range in.from {
 			if e, ok := lo.EstimateLookup(in.tables[i], s.ends[end]); ok {
-				x = expansion{x.edges + e.Rows, x.work + e.Work, x.fixed + e.Trips}
+				x = expansion{x.edges + e.Rows, x.work + e.Work, x.fixed + e.Trips, x.scan + all.Work}
 				continue
 			}
-			all := lo.Estimate(in.tables[i])
-			x = expansion{x.edges + min(all.Rows, math.Log2(1+all.Rows)), x.work, x.fixed + all.Total()}
+			x = expansion{x.edges + min(all.Rows, math.Log2(1+all.Rows)), x.work, x.fixed + all.Total(), x.scan}
 		}
 	}
 	return x

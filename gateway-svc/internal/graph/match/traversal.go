@@ -1,6 +1,7 @@
 package match
 
 import (
+	"math"
 	"slices"
 
 	"nodedb.internal/gateway-svc/internal/graph/graphdef"
@@ -105,10 +106,14 @@ func (p *pathPlan) Estimate(t *logical.Traversal, lo logical.TraversalLowerer) l
 // estimatedLevels is the number of repetitions after which the estimate of a segment stops growing.
 const estimatedLevels = 6
 
+// startsPerGroup is the typical number of start vertices whose levels a traversal reads together.
+const startsPerGroup = 256
+
 func (p *pathPlan) estimateRoute(t *logical.Traversal, lo logical.TraversalLowerer, r *route) logical.Estimate {
 	e := estimateInput(lo, t.Inputs[r.stops[0].input])
 	vertices := max(1, estimateInput(lo, t.Inputs[0]).Rows)
 	most := max(1, e.Rows) * vertices // the number of pairs of a start vertex and another vertex
+	groups := math.Ceil(e.Rows / startsPerGroup)
 	for i, s := range r.segments {
 		var steps []expansion
 		for _, h := range s.hops {
@@ -120,7 +125,7 @@ func (p *pathPlan) estimateRoute(t *logical.Traversal, lo logical.TraversalLower
 		}
 		for n := 1; n <= estimatedLevels && (s.max == ast.Unbounded || n <= s.max); n++ {
 			for _, step := range steps {
-				e.Trips, e.Work = e.Trips+step.fixed, e.Work+paths*step.work
+				e.Trips, e.Work = e.Trips+groups*step.fixed, e.Work+min(paths*step.work, groups*step.scan)
 				paths = min(paths*step.edges, most)
 			}
 			if n >= min(s.min, estimatedLevels) {
