@@ -87,7 +87,7 @@ func (*ReportShadows) About() About { return About{Class: Reads, Open: true} }
 type ShadowState string
 
 const (
-	ShadowBuilding ShadowState = "building" // Searches wait for it.
+	ShadowBuilding ShadowState = "building" // Searches wait for it, and scan if that takes long.
 	ShadowReady    ShadowState = "ready"
 	ShadowFailed   ShadowState = "failed" // Searches scan.
 )

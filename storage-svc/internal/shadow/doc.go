@@ -5,7 +5,7 @@
 // This package adds what a kind.Shadow does not know: which row each of its numbers stands for, and
 // at which timestamps. docs/internals/search.md describes the mechanism as a whole.
 //
-//	Set      all shadows of the process, and their memory            set.go memory.go metrics.go
+//	Set      all shadows of the process, and their memory            set.go memory.go forecast.go metrics.go
 //	Feed     reports the rows that one shard replica writes          feed.go
 //	index    what the feeds, the worker and the searches share       index.go
 //	worker   the goroutine that changes one shadow                   worker.go sync.go remove.go file.go

@@ -30,6 +30,7 @@ type written struct {
 	coll catalog.ID
 	key  string
 	ts   uint64
+	size int // of the stored value
 }
 
 func (f *Feed) has(vshard uint16) bool { return f.first <= vshard && vshard <= f.last }
@@ -73,7 +74,7 @@ func (f *Feed) findRows(b *pebble.Batch, watched map[catalog.ID][]*index) error 
 	clear(f.written)
 	f.written = f.written[:0]
 	for r := b.Reader(); len(watched) > 0; {
-		kind, key, _, ok, err := r.Next()
+		kind, key, val, ok, err := r.Next()
 		if !ok {
 			return err
 		}
@@ -83,7 +84,7 @@ func (f *Feed) findRows(b *pebble.Batch, watched map[catalog.ID][]*index) error 
 		}
 		w := written{coll: mvcc.CollectionOf(key)}
 		if prefix, ts, ok := mvcc.Parse(key); ok && kind == pebble.InternalKeyKindSet {
-			w.key, w.ts = string(mvcc.UserKey(prefix)), ts
+			w.key, w.ts, w.size = string(mvcc.UserKey(prefix)), ts, len(val)
 		}
 		f.written = append(f.written, w)
 	}

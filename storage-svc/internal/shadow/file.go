@@ -162,9 +162,11 @@ func (w *worker) readFile() error {
 	if string(header[:8]) != fileFormat {
 		return fmt.Errorf("the file has the unknown format %q", header[:8])
 	}
-	if bytes := int64(binary.BigEndian.Uint64(header[8:])); w.set.memory.used.Load()+bytes > w.memoryLimit() {
+	bytes := int64(binary.BigEndian.Uint64(header[8:]))
+	if w.set.memory.used.Load()+bytes > w.memoryLimit() {
 		return errNoMemory(w.desc().Name)
 	}
+	w.charge(bytes) // Writers and other shadows must not count on this memory during the load.
 	if err := w.readRows(in, binary.BigEndian.Uint64(header[16:]), size); err != nil {
 		return err
 	}

@@ -28,6 +28,8 @@ type index struct {
 	sources map[*Feed]*source
 	notes   []note // the row versions that the worker has yet to handle, oldest note first
 	noted   uint64 // how many notes there have been
+	// forecast estimates the memory that the rows of the notes will need.
+	forecast forecast
 	// settled is the value that noted had when the worker last had nothing left to do, plus one.
 	settled uint64
 	// oldest is the earliest timestamp for which no row has been removed.
@@ -54,6 +56,7 @@ type note struct {
 	source *source
 	key    string
 	ts     uint64
+	size   int // of the stored value
 }
 
 // maxNotes limits the notes of a shadow. Further notes are replaced by a pass.
@@ -83,11 +86,16 @@ func (x *index) note(f *Feed, changes []written) {
 		w := &changes[i]
 		if w.ts == 0 || len(x.notes) == maxNotes || x.rows == nil {
 			src.wanted++
+			for _, missed := range changes[i:] {
+				x.forecast.missed += x.forecast.growthFor(int64(missed.size))
+			}
 			break
 		}
-		x.notes = append(x.notes, note{src, w.key, w.ts})
+		x.notes = append(x.notes, note{src, w.key, w.ts, w.size})
 		x.noted++
+		x.forecast.queued += int64(w.size)
 	}
+	x.chargeForecast()
 	x.wakeWorker()
 }
 
@@ -157,6 +165,8 @@ func (x *index) replace(shadow kind.Shadow, rows *rowTable, failure error) {
 	x.mu.Lock()
 	defer x.mu.Unlock()
 	x.shadow, x.rows, x.notes, x.settled, x.oldest = shadow, rows, nil, 0, 0
+	x.forecast = forecast{charged: x.forecast.charged}
+	x.chargeForecast()
 	if failure != nil {
 		x.failure = failure
 	}

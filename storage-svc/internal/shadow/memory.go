@@ -15,12 +15,13 @@ type memory struct {
 	limit    int64
 	used     atomic.Int64
 	reserved atomic.Int64 // for the rows of transactions that are not stored yet
+	expected atomic.Int64 // for the rows that are stored but not added yet; see forecast
 	overrun  atomic.Int64 // public indexes that have lost their shadow for lack of memory
 	refused  atomic.Bool  // a write was refused since the last one was admitted
 	peer     atomic.Pointer[peerLimit]
 }
 
-// peerLimit is the value of memory.used at which the fullest of the other nodes runs out of room,
+// peerLimit is the value of memory.taken at which the fullest of the other nodes runs out of room,
 // assuming that its shadows grow like those of this process.
 type peerLimit struct {
 	node  string
@@ -30,12 +31,15 @@ type peerLimit struct {
 // admissionLimit returns the memory up to which new rows are admitted.
 func (m *memory) admissionLimit() int64 { return m.limit - m.limit/10 }
 
+// taken returns the memory that the shadows will use once they have all stored rows.
+func (m *memory) taken() int64 { return m.used.Load() + m.expected.Load() }
+
 // room returns how many bytes of new rows this process can take.
 func (m *memory) room() int64 {
 	if m.overrun.Load() > 0 {
 		return 0
 	}
-	return max(0, m.admissionLimit()-m.used.Load())
+	return max(0, m.admissionLimit()-m.taken())
 }
 
 // isTight reports whether dead rows should be removed as soon as possible.
@@ -51,7 +55,7 @@ func (s *Set) LimitTo(node string, room int64) {
 	// Rows that this process removes free nothing on a node that is full, until that node says so.
 	limit := &peerLimit{node: node}
 	if room > 0 {
-		limit.bytes = s.memory.used.Load() + room
+		limit.bytes = s.memory.taken() + room
 	}
 	s.memory.peer.Store(limit)
 }
@@ -65,11 +69,13 @@ func (f *Feed) Admit(index string, bytes int64) error {
 	m := &f.set.memory
 	bytes += m.reserved.Load()
 	var err *dberr.Error
-	if p := m.peer.Load(); p != nil && m.used.Load()+bytes > p.bytes {
+	if p := m.peer.Load(); p != nil && m.taken()+bytes > p.bytes {
 		err = errNoMemory(index).WithDetail("The index memory of node %s is full.", p.node)
+	} else if m.overrun.Load() > 0 {
+		err = errNoMemory(index).WithDetail("An index no longer fits into %d kB and is shown as failed. No index can grow until it is rebuilt or dropped.", m.limit>>10)
 	} else if bytes > m.room() {
-		err = errNoMemory(index).WithDetail("Indexes use %d kB of %d kB, and open transactions need %d kB more. A tenth is kept in reserve.",
-			m.used.Load()>>10, m.limit>>10, bytes>>10)
+		err = errNoMemory(index).WithDetail("Indexes use %d kB of %d kB, and open transactions and recently written rows need %d kB more. A tenth is kept in reserve.",
+			m.used.Load()>>10, m.limit>>10, (bytes+m.expected.Load())>>10)
 	}
 	if m.refused.Load() != (err != nil) {
 		m.refused.Store(err != nil)

@@ -9,6 +9,7 @@ import (
 	"slices"
 	"sync"
 	"sync/atomic"
+	"time"
 
 	"github.com/prometheus/client_golang/prometheus"
 
@@ -52,6 +53,7 @@ type Set struct {
 	cfg     Config
 	metrics *metrics
 	memory  memory
+	maxWait time.Duration // how long a search waits for a shadow that is behind
 	// watched lists the shadows by collection. The map is replaced, never modified.
 	watched atomic.Pointer[map[catalog.ID][]*index]
 	workers sync.WaitGroup
@@ -66,7 +68,7 @@ type Set struct {
 
 // NewSet returns a Set that has no shadows until Run is called.
 func NewSet(cfg Config) *Set {
-	s := &Set{cfg: cfg, indexes: map[indexID]*index{}}
+	s := &Set{cfg: cfg, maxWait: maxSearchWait, indexes: map[indexID]*index{}}
 	s.memory.limit = cfg.Memory
 	s.watched.Store(&map[catalog.ID][]*index{})
 	s.metrics = newMetrics(cfg.Metrics, s)

@@ -8,12 +8,14 @@ import (
 	"maps"
 	"math/rand/v2"
 	"slices"
+	"strings"
 	"testing"
 	"time"
 
 	"github.com/cockroachdb/pebble/v2"
 	"github.com/cockroachdb/pebble/v2/vfs"
 
+	"nodedb.internal/services/base/dberr"
 	"nodedb.internal/services/schema/catalog"
 	"nodedb.internal/services/schema/index/kind"
 	"nodedb.internal/services/schema/plan"
@@ -338,7 +340,7 @@ func TestRowsOfAReplicaThatLeftAreRemoved(t *testing.T) {
 func TestTooManyNotesBecomeAPass(t *testing.T) {
 	w := newWorld(t, 1)
 	w.step()
-	w.x.note(w.feeds[0], slices.Repeat([]written{{testTable, "\x00", w.now}}, maxNotes))
+	w.x.note(w.feeds[0], slices.Repeat([]written{{coll: testTable, key: "\x00", ts: w.now}}, maxNotes))
 	w.store(1, w.now, "a", true)
 	if len(w.x.notes) != maxNotes {
 		t.Errorf("there are %d notes", len(w.x.notes))
@@ -346,5 +348,73 @@ func TestTooManyNotesBecomeAPass(t *testing.T) {
 	w.step()
 	if got := w.w.shadow.(*list).Texts; !slices.Equal(got, []string{"a"}) {
 		t.Errorf("the shadow has %q", got)
+	}
+}
+
+func TestAPassReadsTheVersionsOfAHotRowOnce(t *testing.T) {
+	w := newWorld(t, 1)
+	w.step()
+	reads, indexer := 0, w.w.indexer
+	w.w.indexer = func(prefix []byte, v mvcc.Version) ([]value.Value, bool, error) {
+		reads++
+		return indexer(prefix, v)
+	}
+	w.feeds[0].Replaced()
+	w.must(w.w.beginPasses())
+	const updates = 200
+	for i := range updates {
+		w.now++
+		w.store(0, w.now, []string{"a", "b"}[i/50%2], true)
+		_, err := w.w.handleNotes(t.Context())
+		w.must(err)
+	}
+	if reads > 2*updates {
+		t.Errorf("the worker has read %d versions for %d updates", reads, updates)
+	}
+	w.step()
+	for _, at := range []uint64{w.now - 120, w.now - 70, w.now} {
+		v, err := Open(t.Context(), testTable, testIndex, []Shard{{w.feeds[0], mvcc.NewView(w.db, at)}})
+		w.must(err)
+		w.must(w.compare(v))
+	}
+}
+
+func TestStoredRowsCountBeforeTheyAreAdded(t *testing.T) {
+	w := newWorld(t, 1)
+	w.step()
+	write := func(rows int, letters ...string) {
+		for i := range rows {
+			w.now++
+			w.store(0, w.now, strings.Repeat(letters[i%len(letters)], 1000), true)
+		}
+	}
+	const rowBytes = RowOverhead + 1
+	m := &w.set.memory
+	m.limit = 400 * rowBytes
+	write(100, "a", "b")
+	w.step()
+	write(200, "a", "b")
+	w.must(w.feeds[0].Admit("x", 50*rowBytes))
+	if err := w.feeds[0].Admit("x", 70*rowBytes); dberr.CodeOf(err) != dberr.OutOfMemory {
+		t.Errorf("70 rows are admitted with 100 added, 200 stored and room for 360: %v", err)
+	}
+	if w.step(); m.expected.Load() != 0 || m.used.Load() != 300*rowBytes {
+		t.Errorf("the shadow uses %d bytes and expects %d more", m.used.Load(), m.expected.Load())
+	}
+
+	// Updates that change no indexed value soon stop counting.
+	for range 10 {
+		write(500, "b")
+		w.step()
+	}
+	write(500, "b")
+	w.must(w.feeds[0].Admit("x", 40*rowBytes))
+}
+
+func TestASearchScansIfTheShadowStaysBehind(t *testing.T) {
+	w := newWorld(t, 1)
+	w.set.maxWait = time.Millisecond
+	if v, err := Open(t.Context(), testTable, testIndex, []Shard{{w.feeds[0], mvcc.NewView(w.db, w.now)}}); v != nil || err != nil {
+		t.Errorf("a search before the first pass gets the view %v and the error %v", v, err)
 	}
 }

@@ -40,11 +40,14 @@ const (
 	// needs as long for a row as a search does, but it does the work once for all searches.
 	fewNotes  = 32
 	notesWait = 20 * time.Millisecond
+	// maxSearchWait is how long a search waits for a shadow that is being built or is far behind the
+	// writers. Catching up can take a hundred times as long as a scan.
+	maxSearchWait = 10 * time.Second
 )
 
 // Open returns the shadow of an index for a search of the given shards, whose views have the same
-// timestamp. It waits if the shadow is being built. It returns nil if the shadow cannot serve the
-// search, which must then scan.
+// timestamp. It waits for a limited time if the shadow is being built. It returns nil if the shadow
+// cannot serve the search, which must then scan.
 func Open(ctx context.Context, coll, id catalog.ID, shards []Shard) (*View, error) {
 	for _, s := range shards {
 		if s.Feed == nil {
@@ -108,7 +111,7 @@ func (v *View) register(ctx context.Context, shards []Shard) (bool, error) {
 	}
 	earlierNotes := func() []note { return x.notes[:max(0, len(x.notes)-int(x.noted-noted))] }
 	if !v.isComplete() || len(x.notes) > fewNotes {
-		if err := v.awaitWorker(ctx, earlierNotes); err != nil {
+		if ready, err := v.awaitWorker(ctx, earlierNotes); err != nil || !ready {
 			return false, err
 		}
 	}
@@ -153,17 +156,19 @@ func (v *View) isComplete() bool {
 }
 
 // awaitWorker waits for the passes that the view's sources need now, and for most of the notes.
-// Caller holds index.mu.
-func (v *View) awaitWorker(ctx context.Context, notes func() []note) error {
+// It returns false if that takes too long. Caller holds index.mu.
+func (v *View) awaitWorker(ctx context.Context, notes func() []note) (ready bool, err error) {
 	x := v.x
+	limited, stop := context.WithTimeout(ctx, x.set.maxWait)
+	defer stop()
 	wanted := make([]uint64, len(v.sources))
 	for i, src := range v.sources {
 		wanted[i] = src.wanted
 	}
 	for i, src := range v.sources {
 		for x.failure == nil && !src.detached && (src.done < wanted[i] || len(notes()) > maxUnindexed) {
-			if err := x.awaitProgress(ctx); err != nil {
-				return err
+			if x.awaitProgress(limited) != nil {
+				return false, ctx.Err()
 			}
 		}
 	}
@@ -171,7 +176,7 @@ func (v *View) awaitWorker(ctx context.Context, notes func() []note) error {
 	defer cancel()
 	for len(notes()) > fewNotes && x.awaitProgress(briefly) == nil {
 	}
-	return ctx.Err()
+	return true, ctx.Err()
 }
 
 // Accept reports whether the search sees the row with this number.

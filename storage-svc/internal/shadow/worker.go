@@ -104,13 +104,19 @@ type pass struct {
 	wanted uint64 // the value of source.wanted with which it began
 	from   uint64 // it makes the shadow right from this timestamp on
 	next   []byte // the store key at which it continues
+	// hot holds the keys of noted rows with many versions that were compared from the timestamp from.
+	hot map[string]bool
 }
+
+// hotVersions is the number of versions from which on a pass remembers that it has compared a noted row.
+const hotVersions = 8
 
 // start loads the shadow or creates an empty one, and makes searches use it once the passes are done.
 func (w *worker) start() error {
 	w.began, w.savedAt = time.Now(), time.Now()
 	w.charge(0)
 	if !w.load() {
+		w.charge(0)
 		var err error
 		if w.shadow, err = w.kind.NewShadow(w.desc()); err != nil {
 			return err
@@ -191,9 +197,20 @@ func (w *worker) readStore(ctx context.Context) (noted uint64, err error) {
 		return 0, err
 	}
 	for src, p := range w.passes {
-		return noted, w.continuePass(src, p)
+		before := w.memory()
+		err := w.continuePass(src, p)
+		w.reduceMissed(w.memory() - before)
+		return noted, err
 	}
 	return noted, nil
+}
+
+// reduceMissed takes the memory that a pass has added off the forecast for the rows without notes.
+func (w *worker) reduceMissed(growth int64) {
+	w.mu.Lock()
+	defer w.mu.Unlock()
+	w.forecast.missed = max(0, w.forecast.missed-max(0, growth))
+	w.chargeForecast()
 }
 
 func (w *worker) maintain() (more bool) {
@@ -210,6 +227,8 @@ func (w *worker) publishProgress(noted uint64, busy bool) {
 		w.settled = noted + 1
 	}
 	if w.isCaughtUp() {
+		w.forecast.missed = 0
+		w.chargeForecast()
 		if w.began = time.Now(); w.failure != nil {
 			w.failure = nil
 			w.onCaughtUp()
@@ -259,7 +278,7 @@ func (w *worker) beginPasses() error {
 			return err
 		}
 		w.passCount++
-		p := &pass{number: w.passCount, next: mvcc.AppendBare(nil, mvcc.AppendRow(nil, src.feed.shard, w.id.coll, nil))}
+		p := &pass{number: w.passCount, hot: map[string]bool{}, next: mvcc.AppendBare(nil, mvcc.AppendRow(nil, src.feed.shard, w.id.coll, nil))}
 		w.mu.Lock()
 		p.wanted, p.from = src.wanted, max(applied.MaxTS-min(applied.MaxTS, passHistory), src.since, w.oldest, w.afterDetachedViews())
 		src.since, w.settled = p.from, 0
@@ -338,7 +357,7 @@ func (w *worker) handleNotes(ctx context.Context) (noted uint64, err error) {
 	}
 	defer func() { err = errors.Join(err, it.Close()) }()
 	for len(notes) > 0 {
-		portion := notes[:min(len(notes), portionRows)]
+		portion, before := notes[:min(len(notes), portionRows)], w.memory()
 		for _, n := range portion {
 			if from, ok := earliest[n.key]; ok && attached[n.source] {
 				delete(earliest, n.key)
@@ -347,10 +366,14 @@ func (w *worker) handleNotes(ctx context.Context) (noted uint64, err error) {
 				}
 			}
 		}
-		w.dropNotes(len(portion))
+		growth := w.memory() - before
+		if err := w.checkMemory(); err != nil {
+			return 0, err
+		}
+		w.dropNotes(portion, growth)
 		if notes = notes[len(portion):]; len(notes) > 0 {
 			w.maintain()
-			if err := errors.Join(ctx.Err(), w.checkMemory()); err != nil {
+			if err := ctx.Err(); err != nil {
 				return 0, err
 			}
 		}
@@ -358,19 +381,37 @@ func (w *worker) handleNotes(ctx context.Context) (noted uint64, err error) {
 	return noted, nil
 }
 
+// syncNotedRow compares a row from the timestamp of its earliest note on.
+//
+// A running pass takes the row for done afterwards, so the comparison must cover the period of the pass.
+// Once is enough. To repeat it for a row that is updated all the time would make each step slower than
+// the one before, and the pass would never finish.
 func (w *worker) syncNotedRow(it *pebble.Iterator, n note, from uint64) error {
-	if p := w.passes[n.source]; p != nil { // The pass takes this row for done.
+	p := w.passes[n.source]
+	coversPass := p != nil && !p.hot[n.key]
+	if coversPass {
 		from = min(from, p.from)
 	}
 	w.prefix = append(mvcc.AppendHeader(w.prefix[:0], n.source.feed.shard, w.id.coll, 0), n.key...)
 	w.seek = mvcc.AppendVersion(w.seek[:0], w.prefix, mvcc.Newest)
-	return w.syncRow(it, it.SeekPrefixGE(w.seek), n.key, from)
+	err := w.syncRow(it, it.SeekPrefixGE(w.seek), n.key, from)
+	if coversPass && len(w.stamps) >= hotVersions {
+		p.hot[n.key] = true
+	}
+	return err
 }
 
-func (w *worker) dropNotes(n int) {
+// dropNotes removes the oldest notes, whose rows have made the shadow grow by so many bytes.
+func (w *worker) dropNotes(handled []note, growth int64) {
+	var bytes int64
+	for _, n := range handled {
+		bytes += int64(n.size)
+	}
 	w.mu.Lock()
 	defer w.mu.Unlock()
-	if w.notes = w.notes[n:]; len(w.notes) == 0 {
+	w.forecast.recordHandled(bytes, growth)
+	w.chargeForecast()
+	if w.notes = w.notes[len(handled):]; len(w.notes) == 0 {
 		w.notes = nil
 	}
 	w.announceProgress()
