@@ -72,7 +72,7 @@ func (n *Explain) Open(ctx context.Context, x *Execution) (exec.Operator, error)
 func (n *Explain) run(ctx context.Context, x *Execution) (map[Node]*actual, error) {
 	inner := &Execution{
 		C: x.C, Remote: x.Remote, Snapshot: x.Snapshot, Memory: x.Memory, BufferInput: x.BufferInput, SessionObjects: x.SessionObjects,
-		Sizes: x.Sizes, OldSnapshot: x.OldSnapshot, TextStats: x.TextStats, Nesting: x.Nesting, actuals: map[Node]*actual{},
+		Sizes: x.Sizes, OldSnapshot: x.OldSnapshot, Nested: x.Nested, TextStats: x.TextStats, Nesting: x.Nesting, actuals: map[Node]*actual{},
 	}
 	saved := x.C.Subquery
 	rows, err := n.Plan.Run(ctx, inner, nil)

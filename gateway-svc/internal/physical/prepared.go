@@ -210,6 +210,9 @@ type Execution struct {
 	BufferInput bool
 	// OldSnapshot is set if the statement may read at a timestamp that is older than its plan.
 	OldSnapshot bool
+	// Nested is set if a routine runs the statement. The statement may then see writes of an enclosing
+	// statement whose foreign keys were not checked yet.
+	Nested bool
 	// SessionObjects is the session state that the frontend holds. It is nil unless
 	// Prepared.ReadsSessionObjects is set.
 	SessionObjects *rpcclient.SessionObjects

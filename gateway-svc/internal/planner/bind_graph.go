@@ -11,6 +11,7 @@ import (
 	"nodedb.internal/gateway-svc/internal/planner/optimize"
 	"nodedb.internal/gateway-svc/internal/sql"
 	"nodedb.internal/gateway-svc/internal/sql/ast"
+	"nodedb.internal/gateway-svc/internal/viewdef"
 	"nodedb.internal/services/base/dberr"
 	"nodedb.internal/services/schema/catalog"
 	"nodedb.internal/services/sql/expr"
@@ -133,6 +134,10 @@ func (g graphBinder) bindFunction(s *scope, t *ast.FuncTable, call *ast.Func) (l
 	if d := g.b.defining; d != nil {
 		d.view.Sources, d.read = append(d.view.Sources, catalog.ViewSource{ID: c.ID}), append(d.read, nil)
 		d.swaps[call.Args[0]] = &ast.Param{Number: len(d.view.Sources)}
+	} else if d := g.b.routines.body; d != nil && g.b.inViews == 0 {
+		name := viewdef.Qualified(c.Schema, c.Name)
+		d.view.Sources = append(d.view.Sources, catalog.ViewSource{ID: c.ID, Alias: name})
+		d.swaps[call.Args[0]] = &ast.Cast{X: &ast.Literal{Kind: ast.StringLiteral, Text: name}, Type: &ast.TypeName{Name: "regclass"}}
 	}
 	g.inner.clause = clauseFunctionFrom
 	r, err := match.BindFunction(g, graph, call)
@@ -149,6 +154,9 @@ func (g graphBinder) graphOfCall(call *ast.Func) (*catalog.Collection, error) {
 	var arg ast.Expr
 	if len(call.Args) > 0 {
 		arg = call.Args[0]
+	}
+	if named, ok := arg.(*ast.NamedArg); ok && named.Name == "graph" {
+		arg = named.X
 	}
 	cast, isCast := arg.(*ast.Cast)
 	if isCast && cast.Type.Name == "regclass" {
@@ -250,7 +258,21 @@ func (g graphBinder) TypeOf(e *graphdef.Element, x ast.Expr) (value.Type, error)
 	return bound.Type(), nil
 }
 
+// maxElementReads limits the reads of element tables in one statement. Each vertex pattern and edge
+// pattern reads every table that it can match, so a short pattern can have a very large plan.
+const maxElementReads = 2048
+
+// elementReadSize is the estimated memory for planning one read of an element table, in bytes.
+const elementReadSize = 16 << 10
+
 func (g graphBinder) OpenTable(e *graphdef.Element) (match.Table, error) {
+	if g.b.elementTables++; g.b.elementTables > maxElementReads {
+		return nil, dberr.New(dberr.StatementTooComplex, "the graph patterns of a statement can read element tables at most %d times", maxElementReads).
+			WithHint("Use labels to limit the tables that each vertex and edge can match.")
+	}
+	if err := g.b.Meter.Add(elementReadSize); err != nil {
+		return nil, err
+	}
 	if g.b.defining != nil {
 		return describedTable{g, e}, nil
 	}

@@ -69,6 +69,7 @@ type binder struct {
 	defining        *definition                        // set while a view definition is bound
 	viewChains      map[*catalog.Collection]*viewChain // see resolveWriteTarget
 	views, viewText int                                // the number of views expanded, and the total length of their text
+	elementTables   int                                // the number of reads of element tables of property graphs
 	needs           []plan.RequiredPrivilege
 	identities      []catalog.ID
 	given           []catalog.ColumnRef

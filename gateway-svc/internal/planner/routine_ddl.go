@@ -371,8 +371,8 @@ func (b *binder) bindInBody(r *catalog.Routine, stmt ast.Stmt, d *definition) (*
 
 // storeInBody returns the stored text of a statement that b has bound, and adds what it refers to to d.
 func (b *binder) storeInBody(stmt ast.Stmt, d *definition) string {
-	qualify := func(n *ast.Name) {
-		isCTE := n.Schema == "" && slices.ContainsFunc(b.allCTEs, func(c *withQuery) bool { return c.Name == n.Name })
+	qualify := func(n *ast.Name, mayBeCTE bool) {
+		isCTE := mayBeCTE && n.Schema == "" && slices.ContainsFunc(b.allCTEs, func(c *withQuery) bool { return c.Name == n.Name })
 		c, _, schema, err := b.lookupRelation(n)
 		if isCTE || err != nil || schema == "" {
 			return
@@ -392,11 +392,15 @@ func (b *binder) storeInBody(stmt ast.Stmt, d *definition) string {
 		switch n := node.(type) {
 		case *ast.Table:
 			n = new(*n)
-			qualify(&n.Name)
+			qualify(&n.Name, true)
+			return n
+		case *ast.GraphTable:
+			n = new(*n)
+			qualify(&n.Graph, false)
 			return n
 		case *ast.Insert:
 			n = new(*n)
-			qualify(&n.Table)
+			qualify(&n.Table, true)
 			return n
 		case *ast.TypeName:
 			col, _ := b.declaredType(n)

@@ -85,6 +85,10 @@ func (r *renaming) renameInBody(node any) any {
 		r.renameRelation(&n.Name, &n.Alias)
 	case *ast.Insert:
 		r.renameRelation(&n.Table, &n.Alias)
+	case *ast.GraphTable:
+		r.renameRelation(&n.Graph, &ast.Alias{})
+	case *ast.Cast:
+		r.renameRegclass(n)
 	case *ast.TypeName:
 		return r.typeName(n)
 	case *ast.Func:
@@ -107,6 +111,22 @@ func (r *renaming) renameRelation(n *ast.Name, alias *ast.Alias) {
 				alias.Name = n.Name
 			}
 			*n = r.nameOf(c)
+			return
+		}
+	}
+}
+
+// renameRegclass gives a regclass constant the current name of its relation, if the body depends on that
+// relation. The first argument of a graph function is stored as such a constant.
+func (r *renaming) renameRegclass(cast *ast.Cast) {
+	l, ok := cast.X.(*ast.Literal)
+	if !ok || cast.Type.Name != "regclass" {
+		return
+	}
+	for _, s := range r.view.Sources {
+		if c := r.snap.Collection(s.ID); c != nil && s.Alias == l.Text {
+			name := r.nameOf(c)
+			l.Text = Qualified(name.Schema, name.Name)
 			return
 		}
 	}

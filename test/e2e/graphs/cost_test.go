@@ -2,6 +2,7 @@ package graphs
 
 import (
 	"fmt"
+	"strings"
 	"testing"
 	"time"
 
@@ -99,6 +100,28 @@ func TestLargeSearchesEndWithinMemory(t *testing.T) {
 	// The path of this walk grows until it reaches the limit of the process.
 	s.want(`SELECT count(*) FROM GRAPH_TABLE (social MATCH (a WHERE a.id = 1)-{1,2000000000}(b) COLUMNS (1))`, "53200")
 	s.want(`SELECT vertex FROM shortest_path('social', 2, 3, direction => 'both')`, "2; 1; 3")
+}
+
+// A path can pass one element many times, so its arrays can be far larger than the graph.
+func TestArraysCountAgainstMemory(t *testing.T) {
+	s := start(t).sql(t)
+	createGraph(s, 2, `SELECT * FROM generate_series(1, 2) a, generate_series(1, 2) b`)
+	s.do(`ALTER PROPERTY GRAPH social ALTER VERTEX TABLE v ADD LABEL long PROPERTIES (repeat(id::text, 20000) AS body)`, `SET work_mem = '4MB'`)
+	const walks = `SELECT sum(cardinality(body)) FROM (SELECT * FROM GRAPH_TABLE (social MATCH (a)(->(b)){%d} COLUMNS (b.body)) LIMIT 100) g`
+	s.want(fmt.Sprintf(walks, 10), "1000")
+	s.want(fmt.Sprintf(walks, 300), "53200")
+}
+
+func TestPatternOverManyTablesIsRefused(t *testing.T) {
+	s := start(t).sql(t)
+	createGraph(s, 2, `VALUES (1, 2)`)
+	var tables []string
+	for i := range 40 {
+		tables = append(tables, fmt.Sprintf(`e AS e%d SOURCE KEY (a) REFERENCES v DESTINATION KEY (b) REFERENCES v`, i))
+	}
+	s.do(`ALTER PROPERTY GRAPH social ADD EDGE TABLES (` + strings.Join(tables, ", ") + `)`)
+	s.want(`SELECT count(*) FROM GRAPH_TABLE (social MATCH ()->() COLUMNS (1))`, "41")
+	s.want(matches(`()`+strings.Repeat(`->()`, 60), `1`), "54001")
 }
 
 func TestEndlessSearchesCanBeCanceled(t *testing.T) {

@@ -116,3 +116,12 @@ func TestFunctions(t *testing.T) {
 	s.do(`CREATE FUNCTION components(n int) RETURNS int LANGUAGE sql AS 'SELECT n + 1'`)
 	s.want(`SELECT * FROM components(1)`, "2")
 }
+
+func TestExtremeWeights(t *testing.T) {
+	s := start(t).sql(t)
+	createGraph(s, 3, `VALUES (1, 2), (2, 3), (3, 1), (1, 1)`)
+	s.do(`ALTER PROPERTY GRAPH social ALTER EDGE TABLE e ADD LABEL weighted PROPERTIES (1e308::float8 AS huge, 1e-320::float8 AS tiny)`)
+	s.want(`SELECT * FROM shortest_path('social', 1, 3, 'huge')`, "22023")
+	s.want(`SELECT * FROM pagerank('social', weight => 'huge')`, "22023")
+	s.want(`SELECT round(rank::numeric, 6) FROM pagerank('social', weight => 'tiny')`, s.do(`SELECT round(rank::numeric, 6) FROM pagerank('social')`))
+}

@@ -7,6 +7,7 @@ import (
 
 	"nodedb.internal/gateway-svc/internal/physical"
 	"nodedb.internal/gateway-svc/internal/sql/ast"
+	"nodedb.internal/services/base/dberr"
 	"nodedb.internal/services/sql/exec"
 	"nodedb.internal/services/sql/value"
 )
@@ -149,6 +150,9 @@ type matchOperator struct {
 	starts  []int32 // the rest of the group
 	finding bool    // finder has begun with a start vertex
 	list    []value.Value
+	// listBytes is the memory of the arrays in the current batch. A path can pass the same element many
+	// times, so an array can be far larger than the store.
+	listBytes int
 }
 
 // pathFinder finds the paths from one start vertex at a time.
@@ -160,10 +164,11 @@ type pathFinder interface {
 
 func (o *matchOperator) Next(ctx context.Context, b *value.Batch) error {
 	b.Reset(o.types)
+	_ = o.charge.Update(&o.listBytes, 0) // Releasing cannot fail.
 	err := o.fill(ctx, b)
 	if err != nil {
 		o.charge.Release()
-		o.walker, o.finder, o.starts, o.finding = nil, nil, nil, false
+		o.walker, o.finder, o.starts, o.finding, o.listBytes = nil, nil, nil, false, 0
 	}
 	if err == io.EOF && b.N > 0 {
 		return nil
@@ -174,15 +179,15 @@ func (o *matchOperator) Next(ctx context.Context, b *value.Batch) error {
 // fill appends rows to b. It returns early instead of reading for another group, because the consumer
 // may need no more rows.
 func (o *matchOperator) fill(ctx context.Context, b *value.Batch) error {
-	for b.N < exec.BatchRows && (b.N%16 != 0 || b.Bytes() < exec.BatchBytes) {
+	for b.N < exec.BatchRows && o.listBytes < exec.BatchBytes && (b.N%16 != 0 || b.Bytes() < exec.BatchBytes) {
 		switch {
 		case o.finding:
 			p, err := o.finder.next(ctx)
+			if o.finding = p != nil; o.finding && err == nil {
+				err = o.appendRow(b, p)
+			}
 			if err != nil {
 				return err
-			}
-			if o.finding = p != nil; o.finding {
-				o.appendRow(b, p)
 			}
 		case len(o.starts) > 0:
 			o.finder.begin(o.starts[0])
@@ -263,19 +268,24 @@ func (o *matchOperator) newFinder() pathFinder {
 	return &deepening{paths: depthFirst{walker: o.walker}, walks: newShortestWalks(o.walker, false, ast.Walk)}
 }
 
-func (o *matchOperator) appendRow(b *value.Batch, p *path) {
+func (o *matchOperator) appendRow(b *value.Batch, p *path) error {
 	for i := range o.m.Outputs {
-		b.Cols[i].Append(o.valueOf(&o.m.Outputs[i], p))
+		v, err := o.valueOf(&o.m.Outputs[i], p)
+		if err != nil {
+			return err
+		}
+		b.Cols[i].Append(v)
 	}
 	b.N++
+	return nil
 }
 
-func (o *matchOperator) valueOf(out *Output, p *path) value.Value {
+func (o *matchOperator) valueOf(out *Output, p *path) (value.Value, error) {
 	switch out.Part {
 	case PathSize:
-		return value.NewInt(value.Int4, int64(p.length))
+		return value.NewInt(value.Int4, int64(p.length)), nil
 	case AtStop:
-		return o.vertexValue(o.stops[out.Segment], p.vertexAtStop(out.Segment, len(o.m.Segments)), out.Column)
+		return o.vertexValue(o.stops[out.Segment], p.vertexAtStop(out.Segment, len(o.m.Segments)), out.Column), nil
 	}
 	hop, from := &o.hops[out.Segment][out.Hop], p.start
 	o.list = o.list[:0]
@@ -294,12 +304,30 @@ func (o *matchOperator) valueOf(out *Output, p *path) value.Value {
 		from = s.to
 	}
 	if !out.List {
-		return o.list[0]
+		return o.list[0], nil
 	}
 	if o.m.Reversed {
 		slices.Reverse(o.list)
 	}
-	return value.NewArray(out.Type.ElemType(), o.list)
+	if err := o.chargeList(); err != nil {
+		return value.Value{}, err
+	}
+	return value.NewArray(out.Type.ElemType(), o.list), nil
+}
+
+// maxListBytes is the maximum size of an array over the repetitions of a segment, whatever the memory limit is.
+const maxListBytes = 1 << 30
+
+// chargeList charges the memory of the array that is about to be built from o.list.
+func (o *matchOperator) chargeList() error {
+	bytes := 8 * len(o.list)
+	for _, v := range o.list {
+		bytes += len(v.Str())
+	}
+	if bytes > maxListBytes {
+		return dberr.New(dberr.ProgramLimitExceeded, "the values of a property along one path exceed the limit of %d bytes", maxListBytes)
+	}
+	return o.charge.Update(&o.listBytes, o.listBytes+bytes)
 }
 
 func (o *matchOperator) vertexValue(set *vertexSet, v int32, column int) value.Value {

@@ -29,10 +29,13 @@ func invalidArgument(format string, args ...any) *dberr.Error {
 	return dberr.New(dberr.InvalidParameterValue, format, args...)
 }
 
+// maxWeight is small enough that no sum of weights overflows.
+const maxWeight = 1e290
+
 // checkWeight returns an error unless w is a valid weight.
 func checkWeight(w float64) error {
-	if !(w >= 0) || math.IsInf(w, 1) {
-		return invalidArgument("the weight of an edge must be a finite number that is not negative")
+	if !(0 <= w && w <= maxWeight) {
+		return invalidArgument("the weight of an edge must be between 0 and %g", maxWeight)
 	}
 	return nil
 }

@@ -66,8 +66,12 @@ type traversalLowerer struct{ lo *Lowerer }
 
 func (t traversalLowerer) Estimate(r logical.Rel) logical.Estimate { return t.lo.estimate(r) }
 
+// checkCanceled returns an error if the statement has ended or has no memory left for planning.
+func (t traversalLowerer) checkCanceled() error { return t.lo.opt.Meter.Reach(0) }
+
 func (t traversalLowerer) planLookup(r logical.Rel, keys []logical.Column) *logical.Lookup {
-	if keys == nil {
+	// An estimate cannot fail. If the statement was canceled, LowerRead reports that.
+	if keys == nil || t.checkCanceled() != nil {
 		return nil
 	}
 	refs := make([]expr.Expr, len(keys))
@@ -85,6 +89,9 @@ func (t traversalLowerer) EstimateLookup(r logical.Rel, keys []logical.Column) (
 }
 
 func (t traversalLowerer) LowerRead(r logical.Rel, keys, out []logical.Column) (read physical.KeyedRead, err error) {
+	if err := t.checkCanceled(); err != nil {
+		return read, err
+	}
 	if read.Whole, err = t.lowerColumns(r, out); err != nil {
 		return read, err
 	}
