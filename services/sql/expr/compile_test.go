@@ -1,6 +1,7 @@
 package expr
 
 import (
+	"strings"
 	"sync"
 	"testing"
 
@@ -232,6 +233,19 @@ func TestFold(t *testing.T) {
 	e, err := FoldStable(c, tests[7].e)
 	if err != nil || Format(e) != "7" {
 		t.Errorf("with its parameter: got %s, %v, want 7", Format(e), err)
+	}
+}
+
+// Folding cannot be canceled, so it must leave long work to the execution.
+func TestFoldGivesUpLongWork(t *testing.T) {
+	chain, err := value.Parse(value.Of(value.TSQuery), strings.Repeat("!a <9> ", 5000)+"a", nil)
+	if err != nil {
+		t.Fatal(err)
+	}
+	vector, _ := value.Parse(value.Of(value.TSVector), "a:1", nil)
+	e, err := Fold(operator(t, "@@", &Const{Value: vector, Typ: vector.Type()}, &Const{Value: chain, Typ: chain.Type()}))
+	if _, folded := e.(*Const); folded || err != nil {
+		t.Errorf("the match was folded: %t, with the error %v", folded, err)
 	}
 }
 

@@ -73,7 +73,7 @@ func evalConst(c *Ctx, e Expr) (value.Value, error) {
 		return null, err
 	}
 	if c == nil {
-		c = &Ctx{Memory: planTimeMemory{}}
+		c = &Ctx{Memory: &planTimeMemory{}}
 	}
 	v, err := f(c, nil, 0)
 	return v, err
@@ -81,10 +81,16 @@ func evalConst(c *Ctx, e Expr) (value.Value, error) {
 
 // planTimeMemory is the Memory used for constant folding at plan time. It rejects large values, which are
 // then computed during execution, under its memory limit.
-type planTimeMemory struct{}
+//
+// It also rejects long work, because folding cannot be canceled. A function that runs for long calls
+// Ctx.Long again and again, so the sum of its large requests grows with its running time.
+type planTimeMemory struct{ requested int }
 
-func (planTimeMemory) Use(n int, what string) error {
-	if n > 1<<20 {
+func (m *planTimeMemory) Use(n int, what string) error {
+	if n >= 1<<16 {
+		m.requested += n
+	}
+	if n > 1<<20 || m.requested > maxFolded {
 		return dberr.New(dberr.OutOfMemory, "%s is too large to compute during planning", what)
 	}
 	return nil
