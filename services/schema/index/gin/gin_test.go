@@ -7,6 +7,7 @@ import (
 
 	"nodedb.internal/services/schema/catalog"
 	"nodedb.internal/services/schema/index/kind"
+	"nodedb.internal/services/schema/index/postings"
 	"nodedb.internal/services/sql/value"
 )
 
@@ -36,6 +37,30 @@ func TestStoredItemsKeepTheirFormat(t *testing.T) {
 		}
 		if strings.Join(got, " ") != c.want {
 			t.Errorf("%.30s has the items %s, want %s", c.text, strings.Join(got, " "), c.want)
+		}
+	}
+}
+
+// countComputedLists returns the number of prefixes and groups in a condition.
+func countComputedLists(c *postings.Condition) (n int) {
+	if c == nil || c.Need == 0 && !c.Prefix {
+		return 0
+	}
+	for _, sub := range c.Of {
+		n += countComputedLists(sub)
+	}
+	return n + 1
+}
+
+func TestLongQueriesComputeFewLists(t *testing.T) {
+	for piece, wantScan := range map[string]bool{"a:* & ": false, "(a | b) & ": false, "a | ": false, "a:* | ": true, "a & b | ": true} {
+		q, err := value.Parse(value.Of(value.TSQuery), strings.Repeat(piece, 1000)+"z", nil)
+		if err != nil {
+			t.Fatal(err)
+		}
+		c := matchesQuery(0, []value.Value{q})
+		if n := countComputedLists(c); n > maxComputedLists || (c == nil) != wantScan {
+			t.Errorf("%q: the search computes %d lists, and scans: %t", piece, n, c == nil)
 		}
 	}
 }

@@ -34,28 +34,46 @@ func matchesQuery(part byte, operands []value.Value) *postings.Condition {
 	if root == nil {
 		return postings.AnyOf()
 	}
-	return requiredLexemes(string([]byte{part}), root)
+	t := queryTranslator{part: string([]byte{part})}
+	return t.requiredLexemes(root)
+}
+
+// maxComputedLists limits the prefixes and the groups of operands that one tsquery looks up. A search
+// holds a list of rows for each of them, so a long query could otherwise take many times the memory of
+// the index. The recheck evaluates the rest of the query.
+const maxComputedLists = 128
+
+// queryTranslator turns a tsquery into a condition on the items of one part of an index.
+type queryTranslator struct {
+	part     string
+	computed int // the prefixes and groups so far
 }
 
 // requiredLexemes returns a condition that every vector satisfies which matches n.
-func requiredLexemes(part string, n *tsearch.Node) *postings.Condition {
+func (t *queryTranslator) requiredLexemes(n *tsearch.Node) *postings.Condition {
+	if n.Op == tsearch.Not {
+		return nil
+	}
+	if n.Op != tsearch.Term || n.Prefix {
+		if t.computed++; t.computed > maxComputedLists {
+			return nil
+		}
+	}
 	switch n.Op {
 	case tsearch.Term:
-		return &postings.Condition{Term: part + n.Lexeme, Prefix: n.Prefix}
-	case tsearch.Not:
-		return nil
+		return &postings.Condition{Term: t.part + n.Lexeme, Prefix: n.Prefix}
 	case tsearch.Or:
-		return postings.AnyOf(appendOperands(nil, part, n, n.Op)...)
+		return postings.AnyOf(t.appendOperands(nil, n, n.Op)...)
 	}
-	return postings.AllOf(appendOperands(nil, part, n, n.Op)...)
+	return postings.AllOf(t.appendOperands(nil, n, n.Op)...)
 }
 
 // appendOperands appends the conditions for the operands of a chain of one operator.
-func appendOperands(dst []*postings.Condition, part string, n *tsearch.Node, op tsearch.Op) []*postings.Condition {
+func (t *queryTranslator) appendOperands(dst []*postings.Condition, n *tsearch.Node, op tsearch.Op) []*postings.Condition {
 	if n.Op != op {
-		return append(dst, requiredLexemes(part, n))
+		return append(dst, t.requiredLexemes(n))
 	}
-	return appendOperands(appendOperands(dst, part, n.Left, op), part, n.Right, op)
+	return t.appendOperands(t.appendOperands(dst, n.Left, op), n.Right, op)
 }
 
 // These are the functions of the text operators LIKE, ILIKE and =.
