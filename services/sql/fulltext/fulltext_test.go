@@ -37,6 +37,7 @@ func TestMultiFindsWordsOfAnyScript(t *testing.T) {
 		"Go言語 猫 ＳＱＬ":             "'go':1 'sql':4 '猫':3 '言語':2",
 		"ﾃﾞｰﾀ データ":               "'デー':1,3 'ータ':2,4",
 		"한국어abc":                 "'abc':3 '국어':2 '한국':1",
+		"a.한국 b":                 "'a':1 'b':3 '한국':2",
 		"— … 🙂":                  "",
 	} {
 		if got := string(vectorOf(t, configNamed(t, "multi"), text).AppendText(nil)); got != want {
@@ -65,7 +66,7 @@ func TestHeadlineMarksOverlappingPairsOnce(t *testing.T) {
 // A parser that scans such runs again from each token would need minutes for them.
 func TestRepetitiveTextIsParsedInLinearTime(t *testing.T) {
 	for _, name := range []string{"simple", "multi"} {
-		for _, unit := range []string{"a_", "1-", "1_", "/.", "~/", "a1@", "a.bc@", "<!--", "<a '", "&a", "a.1", "中a", "\u0301", "🇩"} {
+		for _, unit := range []string{"a_", "1-", "1_", "/.", "~/", "a1@", "a.bc@", "<!--", "<a '", "&a", "a.1", "中a", "カ_", "한.", "\u0301", "🇩"} {
 			var tokens Tokenizer
 			text, end := strings.Repeat(unit, 1<<15), 0
 			tokens.Reset(configNamed(t, name).ParserOID, text)

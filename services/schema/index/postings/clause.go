@@ -37,6 +37,9 @@ func (r *reading) clauseEntries(f *field, c *bm25.Clause) []entry {
 	return r.unite(lists, true)
 }
 
+// manyPositions is the number of positions above which a phrase checks for cancellation after each word.
+const manyPositions = 256
+
 // phraseEntries finds the rows that have all words, and then compares their positions.
 func (r *reading) phraseEntries(f *field, words []bm25.Word) []entry {
 	lists := make([]*list, len(words))
@@ -56,7 +59,11 @@ func (r *reading) phraseEntries(f *field, words []bm25.Word) []entry {
 		starts = cursors[0].appendPositions(starts[:0])
 		for i := 1; i < len(words) && len(starts) > 0; i++ {
 			cursors[i].seek(e.row)
-			positions = cursors[i].appendPositions(positions[:0])
+			if positions = cursors[i].appendPositions(positions[:0]); len(positions) > manyPositions {
+				if r.err = r.ctx.Err(); r.err != nil {
+					return nil
+				}
+			}
 			starts = slices.DeleteFunc(starts, func(start uint32) bool {
 				_, ok := slices.BinarySearch(positions, start+words[i].Offset)
 				return !ok

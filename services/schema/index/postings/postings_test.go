@@ -262,6 +262,19 @@ func TestSearchCanBeCanceled(t *testing.T) {
 	}
 }
 
+func TestPhraseInOneLongTextCanBeCanceled(t *testing.T) {
+	c := newCorpus(t, 1)
+	var text bm25.Text
+	text.Analyze(c.config, strings.Repeat("a ", 2*manyPositions))
+	c.index.AddTexts([]bm25.Text{text})
+	ctx, cancel := context.WithCancel(t.Context())
+	cancel()
+	q, _ := bm25.Parse(c.config, `"a a a"`)
+	if err := c.index.Count(ctx, make([]int64, bm25.ClauseCounters+1), 0, q, bm25.AllTexts, visible); !errors.Is(err, context.Canceled) {
+		t.Errorf("got %v, want a cancellation", err)
+	}
+}
+
 func BenchmarkRank(b *testing.B) {
 	c := newCorpus(b, 1)
 	c.add(100_000)

@@ -43,6 +43,7 @@ func TestParse(t *testing.T) {
 		{"english", `(replic*`, "replic*"},
 		{"multi", `東京大学 +東京都`, "東京 京大 大学 +東京,京都@1"},
 		{"multi", `CAFÉ*`, "cafe*"},
+		{"multi", "\u200d*", ""},
 	} {
 		q, err := parse(t, c.config, c.text)
 		if err != nil || describe(q) != c.want {
@@ -114,5 +115,16 @@ func TestScore(t *testing.T) {
 		if got, err := text.Score(t.Context(), q); err != nil || math.Abs(got-want) > 1e-12 {
 			t.Errorf("%s: got %v, %v, want %v", query, got, err, want)
 		}
+	}
+}
+
+func TestLongTextsAreScoredInPortions(t *testing.T) {
+	q, _ := parse(t, "simple", `"a b c"`)
+	q.SetWeights([]int64{100, 800, 10})
+	var text Text
+	text.Analyze(q.Config, strings.Repeat("a b c ", longText))
+	want := ClauseScore(q.Clauses[0].Weight, longText, q.LengthPenalty(3*longText))
+	if got, err := text.Score(t.Context(), q); got != want || err != nil {
+		t.Errorf("got %v, %v, want %v", got, err, want)
 	}
 }

@@ -138,6 +138,9 @@ func (p *parser) addUnquoted(presence Presence, text string) {
 		p.addWords(presence, word[:start])
 	}
 	words := []Word{{Text: p.query.Config.Fold(word[start:])}}
+	if words[0].Text == "" { // Folding has removed every character, and all words begin with "".
+		return
+	}
 	if lexeme != "" && lexeme != words[0].Text {
 		words = append(words, Word{Text: lexeme})
 	}

@@ -63,18 +63,21 @@ func (t *Text) Analyze(config *fulltext.Config, text string) {
 	}
 }
 
-// longText is the number of tokens above which scoring checks for cancellation.
+// longText is the number of tokens after which scoring checks for cancellation.
 const longText = 1000
 
 // Score returns the score of the text, which is 0 if it does not match.
 func (t *Text) Score(ctx context.Context, q *Query) (score float64, _ error) {
 	penalty := q.LengthPenalty(uint32(len(t.Tokens)))
 	for i := range q.Clauses {
-		if len(t.Tokens) > longText && ctx.Err() != nil {
-			return 0, ctx.Err()
+		c, n := &q.Clauses[i], uint32(0)
+		for from := 0; from < len(t.Tokens); from += longText {
+			if len(t.Tokens) > longText && ctx.Err() != nil {
+				return 0, ctx.Err()
+			}
+			n += t.countBetween(c, from, min(from+longText, len(t.Tokens)))
 		}
-		c := &q.Clauses[i]
-		switch n := t.Count(c); {
+		switch {
 		case n == 0 && c.Presence == Required, n > 0 && c.Presence == Excluded:
 			return 0, nil
 		case n > 0:
@@ -85,8 +88,11 @@ func (t *Text) Score(ctx context.Context, q *Query) (score float64, _ error) {
 }
 
 // Count returns how often a clause occurs in the text.
-func (t *Text) Count(c *Clause) (n uint32) {
-	for i := range t.Tokens {
+func (t *Text) Count(c *Clause) uint32 { return t.countBetween(c, 0, len(t.Tokens)) }
+
+// countBetween counts the occurrences of a clause that start at one of the tokens in a range.
+func (t *Text) countBetween(c *Clause, from, to int) (n uint32) {
+	for i := from; i < to; i++ {
 		if c.Form != Phrase {
 			if c.Expands(t.Tokens[i].Lexeme) {
 				n++

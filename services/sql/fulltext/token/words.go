@@ -1,6 +1,7 @@
 package token
 
 import (
+	"strings"
 	"unicode"
 	"unicode/utf8"
 
@@ -16,6 +17,9 @@ type WordParser struct {
 	at   int
 	// inRun is set if the character at the offset was the second one of the last pair.
 	inRun bool
+	// nextPaired is the offset of the next paired character, or the end of the text. It is valid only
+	// while it is greater than at.
+	nextPaired int
 }
 
 // Reset starts to parse text, which must be valid UTF-8.
@@ -75,17 +79,21 @@ func (p *WordParser) scanSegment() Token {
 	case rest[0] == ' ':
 		return Token{Blank, p.at, p.at + 1}
 	}
-	limit := min(len(rest), length+maxSegment)
+	// The search must end before a paired character, or it would scan the same run for every token.
+	if p.nextPaired <= p.at {
+		p.nextPaired = len(p.text)
+		if i := strings.IndexFunc(rest, isPaired); i >= 0 {
+			p.nextPaired = p.at + i
+		}
+	}
+	limit := min(p.nextPaired-p.at, length+maxSegment)
 	for limit < len(rest) && !utf8.RuneStart(rest[limit]) {
 		limit++
 	}
 	segment, _, _ := uniseg.FirstWordInString(rest[:limit], -1)
 	t := Token{Blank, p.at, p.at + len(segment)}
-	for i, r := range segment {
+	for _, r := range segment {
 		switch {
-		case isPaired(r):
-			t.End = p.at + i
-			return t
 		case r >= utf8.RuneSelf && (t.Type != Blank || unicode.IsLetter(r) || unicode.IsNumber(r)):
 			t.Type = Word
 		case t.Type == Blank && r < utf8.RuneSelf && isASCIIAlphanumeric(byte(r)):

@@ -9,8 +9,9 @@ import (
 // OperatorBytes holds the bytes that end a bare word in a query.
 const OperatorBytes = "!&|()<"
 
-// maxNesting limits how deeply parentheses and negations can be nested in a query's text.
-const maxNesting = MaxItems / 2
+// maxNesting limits how deeply parentheses and negations can be nested in a query's text. It
+// allows the text form of every query, so that a dump can always be restored.
+const maxNesting = MaxItems
 
 // ParseQuery reads the text form of a tsquery, which must be valid UTF-8 without zero bytes.
 func ParseQuery(text string) (Query, error) {

@@ -92,4 +92,7 @@ func TestOversizedQueriesAreRefused(t *testing.T) {
 	if q := must(ParseQuery(strings.Repeat("a&", MaxItems/2-1) + "a")); !q.Valid() {
 		t.Error("the largest query is not valid")
 	}
+	if q := must(ParseQuery(strings.Repeat("!", MaxItems-1) + "a")); !q.Valid() {
+		t.Error("the deepest query is not valid")
+	}
 }
