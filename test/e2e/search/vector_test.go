@@ -31,6 +31,8 @@ func TestVectorFunctions(t *testing.T) {
 			SELECT binary_quantize('[1,0,-1,2,2,2,2,-2,2]'::T), '[1,2]'::T < '[1,2,0]', '[0]'::T = '[-0]' => 100111101|t|t
 			SELECT avg(v), sum(v), count(DISTINCT v) FROM unnest(ARRAY['[1,2]'::T, '[2,6]', NULL]) v => [1.5,4]|[3,8]|2
 			SELECT ARRAY[1,2]::T, ARRAY[1.5]::T(1), '{2}'::float8[]::T, '[1,2]'::T::real[] => [1,2]|[1.5]|[2]|{1,2}
+			SELECT '{1e-46,1}'::float8[]::T => [0,1]
+			SELECT '{1e39}'::float8[]::T => 22003
 			SELECT '[]'::T => 22000
 			SELECT '[1,]'::T => 22P02
 			SELECT '[NaN]'::T => 22000

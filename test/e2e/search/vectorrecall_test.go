@@ -139,6 +139,20 @@ func TestVectorSearchesReturnEnoughRowsThatPass(t *testing.T) {
 	atGateway.do(fmt.Sprintf("SELECT id FROM items WHERE 1 / (id - 1) < 9 ORDER BY v <-> '%s', 1 / (id - 1) LIMIT 10", value.TextOf(set.vectors[1], nil)))
 }
 
+func TestVectorSearchesAreExactWithoutIndexScans(t *testing.T) {
+	t.Parallel()
+	s := start(t).sql(t)
+	// All distances are equal, so only a scan can find the lowest and the highest IDs.
+	s.do("CREATE EXTENSION vector", "CREATE TABLE items (id int PRIMARY KEY, v vector(2))",
+		"INSERT INTO items SELECT generate_series(1, 1500), '[1,1]'", "CREATE INDEX items_near ON items USING hnsw (v vector_l2_ops)",
+		"ANALYZE items", "SET enable_indexscan = false")
+	for order, want := range map[string]string{"id": "1; 2", "id DESC": "1500; 1499"} {
+		query := "SELECT id FROM items ORDER BY v <-> '[0,0]', " + order + " LIMIT 2"
+		s.wantIndex(query, "items_near")
+		s.want(query, want)
+	}
+}
+
 func TestVectorSearchesSurviveDeletingHalfTheRowsAndARestart(t *testing.T) {
 	t.Parallel()
 	cfg := embedded.Config{Dir: t.TempDir()}

@@ -74,8 +74,8 @@ const (
 	maxEf           = 1000
 )
 
-// SearchSettings names the setting that Prepare receives.
-func (Kind) SearchSettings() []string { return []string{efSearchSetting} }
+// SearchSettings names the settings that Prepare receives.
+func (Kind) SearchSettings() []string { return []string{efSearchSetting, "enable_indexscan"} }
 
 // Settings returns pgvector's settings. Only the first has an effect, because a search always
 // continues until it has enough rows, and always sorts them.

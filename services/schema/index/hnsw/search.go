@@ -35,7 +35,7 @@ type search struct {
 }
 
 // Prepare validates the query. The only term has the ID of the distance function as its operator.
-// Its arguments are the query vector and, optionally, the value of hnsw.ef_search.
+// Its arguments are the query vector and, optionally, the values of hnsw.ef_search and enable_indexscan.
 func (g *graph) Prepare(terms []plan.SearchTerm) (kind.Search, error) {
 	if len(terms) != 1 || fn.ID(terms[0].Operator) != g.distance || len(terms[0].Args) == 0 {
 		return nil, dberr.New(dberr.Internal, "a vector index cannot serve this search")
@@ -50,6 +50,9 @@ func (g *graph) Prepare(terms []plan.SearchTerm) (kind.Search, error) {
 	}
 	if err := vector.CheckSameLength(g.kind, g.dims, dimsOf(s.query)); err != nil {
 		return nil, err
+	}
+	if len(args) > 2 && args[2].Str() == "off" {
+		return nil, nil // Users of pgvector get exact results this way, for example to measure recall.
 	}
 	if g.metric == cosine && vector.Norm(s.query) == 0 {
 		return nil, dberr.New(dberr.DataException, "cannot search by cosine distance with a zero vector").

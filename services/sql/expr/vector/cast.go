@@ -24,6 +24,10 @@ func FromArray(k value.Kind, toFloat4 fn.F1) fn.F1 {
 			if e.IsNull() {
 				return null, dberr.New(dberr.NullValueNotAllowed, "array must not contain nulls")
 			}
+			if e.Kind() == value.Float8 && float32(e.Float()) == 0 {
+				xs[i] = float32(e.Float()) // The cast to real would report an underflow.
+				continue
+			}
 			x, err := toFloat4(c, e)
 			if err != nil {
 				return null, err
