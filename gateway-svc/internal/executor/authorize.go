@@ -142,12 +142,15 @@ func (x *execution) AsOwner(c *catalog.Collection, needs []plan.RequiredPrivileg
 }
 
 // asOwnerInBlock is like AsOwner, but also undoes the settings that do changes, because the session does
-// not belong to the owner. It must be called in a block.
+// not belong to the owner. For the same reason, do cannot create temporary objects, and cannot defer or
+// fire deferred triggers. It must be called in a block.
 func (x *execution) asOwnerInBlock(c *catalog.Collection, do func() error) error {
 	b := x.block
 	b.mu.Lock()
 	changes := len(b.changes)
 	b.mu.Unlock()
 	defer x.view.undoSettings(b, changes)
+	defer func(outer bool) { x.view.restricted = outer }(x.view.restricted)
+	x.view.restricted = true
 	return x.AsOwner(c, nil, do)
 }

@@ -39,6 +39,7 @@ type copyIn struct {
 	done    chan struct{} // closed when the insert has ended; tag and err are valid from then on
 	tag     string
 	notices []rpcclient.Notice // of triggers
+	view    *sessionView       // with the settings that triggers have changed
 	err     error
 	// committed is the input position of the last row that a batched COPY has committed. It is valid
 	// once done is closed.
@@ -143,7 +144,7 @@ func (x *execution) runCopyInsert(ctx context.Context, c *copyIn, s *ast.Copy, p
 		return inner.runPlan(ctx, p, nil)
 	})
 	inner.warnOfOmittedNotices()
-	c.tag, c.notices = inner.res.Tag, inner.res.Notices
+	c.tag, c.notices, c.view = inner.res.Tag, inner.res.Notices, &inner.view
 }
 
 // Next returns the next rows that the client has sent. It makes copyIn the input of the insert.
@@ -201,6 +202,9 @@ func (g *Gateway) CopyData(ctx context.Context, req *rpcclient.CopyDataRequest) 
 	}
 	s.mu.Unlock()
 	x.res.Tag, x.res.Notices = c.tag, c.notices
+	for name := range c.view.changed {
+		x.view.storeSetting(name, c.view.sessionValue(name))
+	}
 	x.completeResult(ctx, err)
 	x.recordStatement(c.text, time.Since(c.began))
 	return x.res, nil

@@ -2,9 +2,11 @@ package executor
 
 import (
 	"context"
+	"errors"
 
 	"nodedb.internal/gateway-svc/internal/physical"
 	"nodedb.internal/gateway-svc/internal/planner"
+	"nodedb.internal/gateway-svc/internal/plpgsql/interp"
 	"nodedb.internal/gateway-svc/internal/sql"
 	"nodedb.internal/gateway-svc/internal/sql/ast"
 	"nodedb.internal/services/base/dberr"
@@ -76,7 +78,9 @@ func (x *execution) executeBy(ctx context.Context, s *ast.Execute, run func(cont
 		return wrongCount(s, len(p.Params))
 	}
 	params, err := x.evalArguments(ctx, s, p.Params)
-	if err != nil {
+	if errors.Is(err, errNeedsBlock) {
+		return x.runInTransaction(ctx, func() error { return x.executeBy(ctx, s, run) })
+	} else if err != nil {
 		return err
 	}
 	inner := *x.req
@@ -101,6 +105,9 @@ func (x *execution) evalArguments(ctx context.Context, s *ast.Execute, types []v
 	if err != nil {
 		return nil, err
 	}
+	if p.Shape.Calls {
+		return x.evalArgumentsWithCalls(ctx, p)
+	}
 	var row []value.Value
 	inner := &execution{g: x.g, s: x.s, req: x.req, res: &rpcclient.Result{}, text: x.text, view: x.view, block: x.block}
 	inner.view.x = inner
@@ -109,6 +116,19 @@ func (x *execution) evalArguments(ctx context.Context, s *ast.Execute, types []v
 		return nil, err
 	}
 	return row, nil
+}
+
+// evalArgumentsWithCalls runs the plan for EXECUTE's arguments if it calls routines. Their effects belong
+// to the transaction of the prepared statement, so it needs a block.
+func (x *execution) evalArgumentsWithCalls(ctx context.Context, p *physical.Prepared) ([]value.Value, error) {
+	if x.block == nil {
+		return nil, errNeedsBlock
+	}
+	r, params := x.routines(), x.req.Params
+	r.c.Context = ctx
+	n := &nestedStatement{res: interp.NewResult(0, nil), calls: true}
+	err := r.runNested(x.text, n, func(ctx context.Context) error { return x.runPlan(ctx, p, params) })
+	return n.arguments, err
 }
 
 // collect is a Sink for rows that the gateway consumes itself.

@@ -55,7 +55,8 @@ func (x *execution) runCreateSchema(ctx context.Context, s *ast.CreateSchema) er
 	return x.runPlanned(ctx, s)
 }
 
-// errNeedsBlock means that a TRUNCATE restarts sequences and fires triggers, so that it needs a transaction block.
+// errNeedsBlock means that an autocommit statement has several steps that need one transaction block, such as
+// a TRUNCATE that restarts sequences and fires triggers.
 var errNeedsBlock = errors.New("the statement must run in a transaction block")
 
 // runTruncate runs TRUNCATE. Its plan is not cached, because it differs inside and outside a

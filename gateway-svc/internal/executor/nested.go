@@ -245,9 +245,19 @@ func (s *plannedStatement) Describe(vars *interp.Variables) (*interp.Type, error
 	return rowTypeOf(p.Columns), nil
 }
 
+// maxStreamingLoops limits the nested FOR loops that stream their rows. Each keeps a read open, whose
+// buffers no budget counts. Deeper loops collect their rows, which work_mem limits.
+const maxStreamingLoops = 16
+
 // Run implements interp.Statement.
 func (s *plannedStatement) Run(vars *interp.Variables, res *interp.Result) error {
 	r, n := s.r, &nestedStatement{res: res, values: vars.Values}
+	if r.loops == maxStreamingLoops {
+		res.Stream = nil
+	} else if res.Stream != nil {
+		r.loops++
+		defer func() { r.loops-- }()
+	}
 	var p *physical.Prepared
 	err := r.runNested(s.query.Text, n, func(ctx context.Context) error {
 		return r.x.planAndRun(ctx, func() (_ *physical.Prepared, err error) {

@@ -18,6 +18,8 @@ import (
 
 // runningPlan is a statement that has begun and can enclose others.
 type runningPlan struct {
+	x       *execution
+	user    string // the current user when the statement began
 	outer   *runningPlan
 	plan    *physical.Prepared
 	stmt    *txn.Stmt
@@ -32,10 +34,19 @@ func (r *runningPlan) beforeNested(ctx context.Context, p *physical.Prepared) er
 			return err
 		}
 		if err := r.nesting.BeforeNested(ctx, p); err != nil {
-			return err
+			return r.concealValues(err)
 		}
 	}
 	return nil
+}
+
+// concealValues removes from an error of the statement's own rows the values that its user may not read.
+// The routine through which the error passes may run as another role.
+func (r *runningPlan) concealValues(err error) error {
+	x := r.x
+	defer func(as string, plan *physical.Prepared) { x.view.as, x.plan = as, plan }(x.view.as, x.plan)
+	x.view.as, x.plan = r.user, r.plan
+	return x.concealValues(err)
 }
 
 // writes reports whether one of the enclosing statements writes. r may be nil.
@@ -145,6 +156,9 @@ func (x *execution) mayBeResent() bool {
 // expect such an effect from a routine, it stops the statement, which the frontend then sends again
 // without an idempotency key.
 func (x *execution) forbidRetry() error {
+	if x.inStableRoutine() { // The caller may have sent rows already, so it cannot be sent again.
+		return notInStableFunction("a function with side effects")
+	}
 	if x.inRoutine() && x.mayBeResent() {
 		return errUnexpected
 	}

@@ -18,6 +18,9 @@ const maxChannels = 1000
 
 // runListen runs LISTEN.
 func (x *execution) runListen(s *ast.Listen) error {
+	if err := x.block.countSettingChange(len(x.view.current[wire.Listening]) + len(s.Channel)); err != nil {
+		return err
+	}
 	switch channels := wire.Channels(x.view.current[wire.Listening]); {
 	case slices.Contains(channels, s.Channel):
 	case len(channels) >= maxChannels:
@@ -31,6 +34,9 @@ func (x *execution) runListen(s *ast.Listen) error {
 
 // runUnlisten runs UNLISTEN.
 func (x *execution) runUnlisten(s *ast.Unlisten) error {
+	if err := x.block.countSettingChange(len(x.view.current[wire.Listening])); err != nil {
+		return err
+	}
 	channels := wire.Channels(x.view.current[wire.Listening])
 	x.listenTo(slices.DeleteFunc(channels, func(name string) bool { return s.All || name == s.Channel }))
 	return x.setTag("UNLISTEN")

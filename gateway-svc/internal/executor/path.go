@@ -101,4 +101,5 @@ func (v *sessionView) setSearchPath(c *planner.Context) {
 	c.Implied = len(c.SearchPath) - len(v.path)
 	c.PathOf = v.searchPathOf
 	c.Temp = catalog.Schema{Name: v.tempName(), PID: v.BackendPID()}
+	c.Restricted = v.restricted
 }

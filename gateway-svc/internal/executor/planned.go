@@ -296,12 +296,16 @@ func (x *execution) runBoundPlan(ctx context.Context, p *physical.Prepared, para
 		return err
 	}
 	if st.Encloses || p.Shape.Calls {
-		x.running = &runningPlan{outer: x.running, plan: p, stmt: remote, nesting: st.Nesting}
+		x.running = &runningPlan{x: x, user: st.By.User, outer: x.running, plan: p, stmt: remote, nesting: st.Nesting}
 		defer func() { x.running = x.running.outer }()
+	}
+	input := x.input
+	if x.nested != nil { // The rows of COPY belong to the client's statement.
+		input = nil
 	}
 	n, err := x.runIntoSink(ctx, p, remote, &physical.Execution{
 		Nesting: st.Nesting, C: c, Remote: remote, Snapshot: x.view.snap, Memory: memory,
-		Input: x.input, BufferInput: x.readsNeedIsolation(p), SessionObjects: x.req.SessionObjects, Sizes: x.g.deps.Stats,
+		Input: input, BufferInput: x.readsNeedIsolation(p), SessionObjects: x.req.SessionObjects, Sizes: x.g.deps.Stats,
 		TextStats: &x.g.textStats, OldSnapshot: at != 0, Nested: x.nested != nil,
 	})
 	if x.nested != nil && errors.Is(err, errLoopLeft) ||

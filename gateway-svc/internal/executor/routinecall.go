@@ -5,6 +5,7 @@ import (
 	"strconv"
 	"strings"
 
+	"nodedb.internal/gateway-svc/internal/physical"
 	"nodedb.internal/gateway-svc/internal/planner"
 	"nodedb.internal/gateway-svc/internal/plpgsql/interp"
 	"nodedb.internal/gateway-svc/internal/txn"
@@ -36,6 +37,8 @@ type routineRunner struct {
 	// until it is needed. ownsSnapshot is set if it exists only for that purpose.
 	snapshot     *txn.Stmt
 	ownsSnapshot bool
+	// loops is the number of FOR loops whose queries are running.
+	loops int
 	// calls, statements and caught have not been added to the metrics yet.
 	calls, statements, caught int
 }
@@ -171,12 +174,22 @@ func (r *resultRows) Next(_ *expr.Ctx, dst []value.Value) (bool, error) {
 	return true, nil
 }
 
+// stableCall stands for the plan of an expression that calls a STABLE function.
+var stableCall = &physical.Prepared{Shape: physical.Shape{Calls: true}}
+
 // runAs calls body with the volatility, the role and the settings of a routine. c is the context of
 // the caller.
 func (r *routineRunner) runAs(c *expr.Ctx, routine *catalog.Routine, mayEnd bool, body func() error) error {
 	x := r.x
 	if x.req.Own { // The statement runs as the first superuser, and other roles can attach code to its tables.
 		return dberr.New(dberr.InsufficientPrivilege, "permission denied: a statement of the server itself cannot run %s %s", routine.Kind, routine.Name)
+	}
+	// An expression of a VOLATILE routine runs no statement, so nothing has sent the rows that enclosing
+	// writes are holding. That must happen before the call, or its handlers could catch their errors.
+	if c == &r.c && routine.Volatility == catalog.Stable && !r.readOnly {
+		if err := x.running.beforeNested(c.Context, stableCall); err != nil {
+			return err
+		}
 	}
 	outer, plan := r.callState, x.plan
 	if r.depth == 0 {

@@ -141,7 +141,7 @@ func (x *execution) runReset(s *ast.Reset) error {
 }
 
 func (x *execution) resetAll() {
-	for name := range x.req.Session.Settings {
+	for name := range x.view.current {
 		if name == wire.Listening || name == roleSetting || name == superuserSetting {
 			continue
 		}

@@ -41,8 +41,14 @@ func (v *sessionView) searchPathOf(setting string) []string {
 type triggerSession struct{ *execution }
 
 func (s triggerSession) DeferEvent(e trigger.Event) (bool, error) {
-	return s.txn().DeferEvent(txn.DeferredEvent{Event: e, Role: s.view.User()}, s.view.memorySetting("work_mem"))
+	deferred, err := s.txn().DeferEvent(txn.DeferredEvent{Event: e, Role: s.view.User()}, s.view.memorySetting("work_mem"))
+	if deferred && s.view.restricted { // The trigger would run when the restrictions have ended.
+		return false, errRestrictedTrigger
+	}
+	return deferred, err
 }
+
+var errRestrictedTrigger = dberr.New(dberr.InsufficientPrivilege, "cannot fire deferred trigger within security-restricted operation")
 
 func (s triggerSession) CountFiring(t *catalog.Trigger) { s.g.deps.Metrics.countFiring(t) }
 
@@ -57,6 +63,9 @@ func (x *execution) fireDeferredTriggers(ctx context.Context, b *block, all bool
 	due := t.TakeDueEvents(all)
 	if due == nil {
 		return nil
+	}
+	if x.view.restricted { // The triggers would run as the session's role, but with the owner's settings.
+		return errRestrictedTrigger
 	}
 	defer func(outer *block) { x.block = outer }(x.block)
 	x.block = b

@@ -27,6 +27,9 @@ type sessionView struct {
 	// GatewayRequest.Own.
 	as  string
 	env *value.Env
+	// restricted is set while the statement runs code that must leave nothing in the session. See
+	// asOwnerInBlock.
+	restricted bool
 	// edits counts the changes of settings.
 	edits int
 	// rewrite is set when a column type change turns out to require copying the rows.

@@ -46,7 +46,8 @@ func (n *Nesting) BeforeNested(ctx context.Context, p *Prepared) error {
 	changes := func(table catalog.ID) bool { return p == nil || followsKeys || p.Modes[table] >= lock.RowExclusive }
 	for _, w := range n.writers {
 		id := w.table.ID
-		if changes(id) || slices.ContainsFunc(p.Tables, func(t plan.Table) bool { return t.ID == id }) {
+		// A STABLE function shares the view of the nested statement that calls it, and may read any table.
+		if changes(id) || p.Shape.Calls || slices.ContainsFunc(p.Tables, func(t plan.Table) bool { return t.ID == id }) {
 			if err := w.flush(ctx); err != nil {
 				return err
 			}

@@ -1,6 +1,8 @@
 package physical
 
 import (
+	"cmp"
+
 	"nodedb.internal/services/base/dberr"
 	"nodedb.internal/services/rpc/wire"
 	"nodedb.internal/services/schema/catalog"
@@ -125,7 +127,9 @@ func (m *RowMaker) completeRows(x *Execution, rows *value.Batch) (err error) {
 	folded := make([]value.Vec, len(m.Folded))
 	for i := range m.Folded {
 		if folded[i], err = m.computeColumn(x, rows, m.Folded[i].At, &m.Folded[i].Value); err != nil {
-			return err
+			// If the triggers were fired, an error in an earlier row would come first.
+			rows.Truncate(folded[i].Len())
+			return cmp.Or(m.completeRows(x, rows), err)
 		}
 	}
 	for i := range m.Folded {

@@ -184,6 +184,9 @@ func CompileCast(c *Context, from value.Type, to *interp.Type) (expr.Func, error
 	if err == nil {
 		x, err = b.withDomainChecks(&catalog.Column{Type: to.Type, Domain: catalog.ID(to.Domain)}, x)
 	}
+	if err == nil { // The constraints of a domain can call functions.
+		err = b.checkNeeds()
+	}
 	if err != nil {
 		return nil, err
 	}

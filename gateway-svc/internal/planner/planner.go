@@ -27,6 +27,9 @@ type Context struct {
 	PathOf func(setting string) []string
 	// Temp is the session's temporary schema, which may not exist yet.
 	Temp catalog.Schema
+	// Restricted is set if the statement runs as an owner on behalf of a session that need not trust that
+	// role. It then cannot create temporary objects, which would hide others from the session.
+	Restricted bool
 	// unseen is the new table of CREATE TABLE AS. Unqualified names in the query do not resolve to
 	// it, because the query logically precedes the table.
 	unseen *catalog.Collection

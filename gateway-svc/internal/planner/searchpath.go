@@ -74,6 +74,8 @@ func (b *binder) creationSchema(n *ast.Name) (string, error) {
 		schema = named[i]
 	}
 	switch {
+	case schema == b.Temp.Name && b.Restricted:
+		return "", b.errorf(-1, dberr.InsufficientPrivilege, "cannot create temporary table within security-restricted operation")
 	case schema == b.Temp.Name:
 		b.needsTemp = !b.hasSchema(schema)
 	case !b.hasSchema(schema):

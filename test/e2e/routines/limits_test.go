@@ -2,10 +2,13 @@ package routines
 
 import (
 	"context"
+	"fmt"
 	"strings"
 	"testing"
 
 	"github.com/jackc/pgx/v5/pgconn"
+
+	"nodedb.internal/services/testkit/length"
 )
 
 func (c *client) bounded() (context.Context, context.CancelFunc) {
@@ -27,7 +30,8 @@ func TestEndlessRoutinesEnd(t *testing.T) {
 		"SELECT direct(0)":   "54001",
 		"SELECT by_query(0)": "54001",
 		"SELECT deep(0)":     "54001",
-		"DO $$ BEGIN LOOP PERFORM set_config('app.v', repeat('x', 1000000), false); END LOOP; END $$": "54000",
+		"DO $$ BEGIN LOOP PERFORM set_config('app.v', repeat('x', 1000000), false); END LOOP; END $$":                                       "54000",
+		"DO $$ BEGIN FOR i IN 1..999 LOOP EXECUTE 'LISTEN ' || repeat('c', 59) || i; END LOOP; LOOP LISTEN a; UNLISTEN a; END LOOP; END $$": "54000",
 		"CALL again()":                "54001",
 		"SELECT * FROM endless_set()": "53200",
 		"DO $$ DECLARE s text := 'x'; BEGIN LOOP s := s || s; END LOOP; END $$":                                              "53200",
@@ -41,6 +45,29 @@ func TestEndlessRoutinesEnd(t *testing.T) {
 		c.want(sql, want)
 	}
 	c.want("SELECT 1", "1")
+}
+
+// Each call is at the bottom of a long chain of operators, so a few calls fill the Go stack.
+func TestRecursionThroughDeepQueries(t *testing.T) {
+	length.Long(t)
+	c := connect(t, open(t))
+	const queries = 4000
+	with := "WITH q0 AS MATERIALIZED (SELECT deep() AS x)"
+	for i := range queries {
+		with += fmt.Sprintf(", q%d AS MATERIALIZED (SELECT x FROM q%d)", i+1, i)
+	}
+	c.do(fmt.Sprintf(`CREATE SEQUENCE calls; CREATE FUNCTION deep() RETURNS int LANGUAGE plpgsql AS $$
+		BEGIN PERFORM nextval('calls'); RETURN (%s SELECT x FROM q%d); END $$`, with, queries))
+	c.want("SELECT deep()", "54001")
+	c.want("SELECT currval('calls') < 20", "t")
+
+	// Each streaming loop keeps a read open, so deep loops collect their rows instead.
+	c.do(`CREATE TABLE t AS SELECT repeat('x', 1000) FROM generate_series(1, 300);
+		CREATE FUNCTION loops(n int) RETURNS int LANGUAGE plpgsql AS $$
+		DECLARE r record; BEGIN FOR r IN SELECT * FROM t WHERE n > 0 LOOP RETURN loops(n - 1) + 1; END LOOP; RETURN 0; END $$`)
+	c.want("SELECT loops(30)", "30")
+	c.want("SET work_mem = '1MB'; SELECT loops(16)", "16")
+	c.want("SET work_mem = '1MB'; SELECT loops(30)", "53200")
 }
 
 // The client cancels each statement when it receives the first notice, so the statement can only end

@@ -26,6 +26,13 @@ func TestNestedStatements(t *testing.T) {
 		"select_into_locks_one_row":       selectIntoLocksOneRow,
 		"cached_plans_follow_changes":     cachedPlansFollowChanges,
 		"notifications_follow_savepoints": notificationsFollowSavepoints,
+		"stable_call_sees_earlier_rows":   stableCallSeesEarlierRows,
+		"stable_takes_no_session_lock":    stableTakesNoSessionLock,
+		"execute_arguments_roll_back":     executeArgumentsRollBack,
+		"domain_check_needs_execute":      domainCheckNeedsExecute,
+		"refresh_leaves_session_alone":    refreshLeavesSessionAlone,
+		"triggers_of_copy":                triggersOfCopy,
+		"early_error_hides_values":        earlyErrorHidesValues,
 	} {
 		t.Run(name, func(t *testing.T) { test(connectToSchema(t, dsn), connectToSchema(t, dsn)) })
 	}

@@ -107,6 +107,7 @@ func TestRoutinesUnderFaults(t *testing.T) {
 		"commit_ends_the_retries":     commitEndsTheRetries,
 		"storage_checks_the_definer":  storageChecksTheDefiner,
 		"key_covers_nested_statement": keyCoversNestedStatements,
+		"server_runs_no_routine":      serverRunsNoRoutine,
 	} {
 		t.Run(name, func(t *testing.T) { test(s, connectToSchema(t, s.dsn)) })
 	}
@@ -227,4 +228,25 @@ func keyCoversNestedStatements(s *steeredServer, c *client) {
 	send("INSERT INTO t SELECT 1 WHERE only_notify()", wire.KeyedEffect, keys.Take(), "")
 	send("SELECT logged(3)", wire.NoEffect, wire.Idempotency{}, "")
 	c.want("SELECT (SELECT count(*) FROM t), (SELECT count(*) FROM log), nextval('counter')", "2 2 1")
+}
+
+// The server's own statements run as a superuser, so they must not run code that another role has
+// attached to their tables.
+func serverRunsNoRoutine(s *steeredServer, c *client) {
+	c.do(`CREATE TABLE log (n int); CREATE TABLE plain (n int); CREATE TABLE triggered (n int);
+		CREATE FUNCTION inlined() RETURNS int LANGUAGE sql RETURN 1;
+		CREATE FUNCTION logged() RETURNS trigger LANGUAGE plpgsql AS 'BEGIN INSERT INTO log VALUES (1); RETURN NULL; END';
+		CREATE TABLE defaulted (n int DEFAULT inlined());
+		CREATE TRIGGER logged AFTER INSERT ON triggered EXECUTE FUNCTION logged()`)
+	session := &rpcclient.Session{
+		ID: rpcclient.SessionID{2}, User: embedded.User, Database: "nodedb", Settings: map[string]string{"search_path": c.ask("SELECT current_schema")},
+	}
+	for table, refused := range map[string]bool{"plain": false, "triggered": true, "defaulted": true} {
+		req := &rpcclient.GatewayRequest{Session: session, SQL: "INSERT INTO " + table + " DEFAULT VALUES", Expected: wire.AnyEffect, Own: true}
+		res, err := rpcclient.NewGateway(s.conn).Execute(c.t.Context(), req, noRows{})
+		if err != nil || refused && dberr.CodeOf(res.Err) != dberr.InsufficientPrivilege || !refused && res.Err != nil {
+			c.t.Errorf("%s: %v, %+v", req.SQL, err, res)
+		}
+	}
+	c.want("SELECT count(*) FROM log", "0")
 }

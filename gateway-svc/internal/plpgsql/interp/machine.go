@@ -5,6 +5,7 @@ import (
 	"strconv"
 	"strings"
 	"sync/atomic"
+	"unsafe"
 
 	"nodedb.internal/gateway-svc/internal/plpgsql/syntax"
 	"nodedb.internal/services/base/dberr"
@@ -64,8 +65,10 @@ type Machine struct {
 	top  *frame
 	// depth is the number of calls in progress.
 	depth int
-	types map[typeKey]*Type
-	casts map[castKey]expr.Func
+	// countedAt is the end of the Go stack when its frames were last counted.
+	countedAt uintptr
+	types     map[typeKey]*Type
+	casts     map[castKey]expr.Func
 }
 
 // NewMachine returns a Machine that evaluates expressions with c.
@@ -111,19 +114,38 @@ const (
 	// MaxDepth limits the nesting of calls.
 	MaxDepth = 1000
 	// maxGoFrames limits the Go stack, because each call can also be inside a deeply nested query.
-	// Counting is slow, so it happens once per stackCheckInterval levels.
-	maxGoFrames        = 150_000
-	stackCheckInterval = 32
+	// Counting is slow, so it happens only when the end of the stack has moved by stackCheckBytes.
+	maxGoFrames     = 150_000
+	stackCheckBytes = 1 << 20
 	// slotBytes is the memory of a variable, apart from its string.
 	slotBytes = 48
 )
 
 func (m *Machine) checkDepth() error {
-	var pc [1]uintptr
-	if m.depth >= MaxDepth || m.depth%stackCheckInterval == stackCheckInterval-1 && runtime.Callers(maxGoFrames, pc[:]) > 0 {
+	if m.depth >= MaxDepth || m.stackIsFull() {
 		return dberr.New(dberr.StatementTooComplex, "stack depth limit exceeded").WithHint("Calls of routines can nest up to %d levels deep.", MaxDepth)
 	}
 	return m.checkCanceled()
+}
+
+// stackIsFull reports whether the Go stack has more than maxGoFrames. The address of a local variable
+// shows how far the stack has grown since the last count. Go also changes that address when it moves
+// the stack, which only causes an early count.
+func (m *Machine) stackIsFull() bool {
+	var local byte
+	end := uintptr(unsafe.Pointer(&local))
+	if m.depth == 0 {
+		m.countedAt = end
+	}
+	if max(end, m.countedAt)-min(end, m.countedAt) < stackCheckBytes {
+		return false
+	}
+	var pc [1]uintptr
+	if runtime.Callers(maxGoFrames, pc[:]) > 0 {
+		return true // countedAt stays, so that a handler that calls again fails too.
+	}
+	m.countedAt = end
+	return false
 }
 
 func (m *Machine) checkCanceled() error { return m.C.Context.Err() }
