@@ -180,6 +180,9 @@ func choicesOf(x expr.Expr) []expr.Expr {
 // declaredOID returns the type of a cast to a domain, of a table's column of a domain, of a table's
 // whole row, or of a choice among values that all have the same such type. Otherwise it returns 0.
 func (b *binder) declaredOID(s *scope, x expr.Expr) uint32 {
+	if x == nil { // the missing ELSE of a CASE
+		return 0
+	}
 	if choices := choicesOf(x); len(choices) > 0 && b.rowOf(x) == nil {
 		oid := b.declaredOID(s, choices[0])
 		if slices.ContainsFunc(choices[1:], func(x expr.Expr) bool { return b.declaredOID(s, x) != oid }) {
