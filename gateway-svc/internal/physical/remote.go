@@ -77,6 +77,9 @@ type Shape struct {
 	Locks bool
 	// Moves is set if deleted rows may be inserted again under new keys.
 	Moves bool
+	// Empties is set for TRUNCATE. It empties all referencing tables too, so the keys that it removes
+	// need no referential action and no check.
+	Empties bool
 	// Parts is set if the statement has several parts. Reads may then follow writes that they must
 	// not see, and a later write may insert the keys that an earlier write references.
 	Parts bool

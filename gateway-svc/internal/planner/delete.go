@@ -141,6 +141,6 @@ func (b *binder) planTruncate(p *physical.Prepared, q *ast.Truncate) error {
 	}
 	b.needToTruncate(n.Colls)
 	p.Root = n
-	p.Shape.Writes = requestCount(len(n.Colls))
+	p.Shape.Writes, p.Shape.Empties = requestCount(len(n.Colls)), true
 	return nil
 }

@@ -91,7 +91,7 @@ func (s *constraintWork) takeChangedKeys(ctx context.Context) error {
 		if len(refers) > 0 {
 			s.refers = append(s.refers, claims{table: c.table, keys: refers})
 		}
-		if len(gone) > 0 {
+		if len(gone) > 0 && !x.s.Shape.Empties {
 			s.queueRemovedKeys(t, gone)
 		}
 	}
