@@ -10,7 +10,7 @@ import (
 
 // bindValues binds a VALUES list, and converts each column to the common type of its values.
 func (b *binder) bindValues(s *scope, q *ast.Select, want []value.Type) (logical.Rel, error) {
-	s.clause, q = clauseValues, b.withVariableFields(s, q)
+	s.clause, q = clauseValues, b.expandValueStars(s, q)
 	n := len(q.Values[0])
 	rows := make([][]expr.Expr, len(q.Values))
 	for i, row := range q.Values {

@@ -1,6 +1,8 @@
 package planner
 
 import (
+	"slices"
+
 	"nodedb.internal/gateway-svc/internal/sql/ast"
 	"nodedb.internal/services/base/dberr"
 	"nodedb.internal/services/sql/expr"
@@ -148,6 +150,15 @@ func (b *binder) expandStar(s *scope, c *ast.ColumnRef) ([]target, error) {
 	if err != nil {
 		return nil, err
 	}
+	if params := b.routines.parameters; it == nil && params != nil && schema == "" && b.inViews == 0 {
+		// The first item has all parameters. Each of the others has the fields of one composite parameter.
+		for _, param := range params.items[1:] {
+			if param.name == name {
+				add(param)
+				return out, nil
+			}
+		}
+	}
 	if it == nil {
 		return nil, b.noItem(s, schema, name, c.Pos())
 	}
@@ -157,4 +168,56 @@ func (b *binder) expandStar(s *scope, c *ast.ColumnRef) ([]target, error) {
 	markCorrelated(s, level)
 	add(it)
 	return out, nil
+}
+
+// expandValueStars returns a VALUES list in which the fields of each name.*, (name).* and $n.* replace
+// the star.
+func (b *binder) expandValueStars(s *scope, q *ast.Select) *ast.Select {
+	if !slices.ContainsFunc(q.Values, func(row []ast.Expr) bool { return slices.ContainsFunc(row, isStar) }) {
+		return q
+	}
+	out := *q
+	out.Values = make([][]ast.Expr, len(q.Values))
+	for i, row := range q.Values {
+		for _, e := range row {
+			if fields := b.starFields(s, e); len(fields) > 0 && len(out.Values[i]) <= maxTargets {
+				out.Values[i] = append(out.Values[i], fields...)
+			} else {
+				out.Values[i] = append(out.Values[i], e)
+			}
+		}
+	}
+	return &out
+}
+
+// starFields returns a reference to each field that a star in VALUES stands for. It returns nil if e is
+// not a star that can be expanded. The caller then binds e itself, which reports any error.
+func (b *binder) starFields(s *scope, e ast.Expr) (fields []ast.Expr) {
+	// A stored query keeps the text of its VALUES, so an expanded star would grow with its table.
+	stored := b.defining != nil || b.inViews > 0
+	switch e := e.(type) {
+	case *ast.ColumnRef:
+		if !e.Star || len(e.Parts) == 0 {
+			return nil
+		}
+		expand := b.expandStar
+		if stored {
+			expand = b.expandVariable
+		}
+		targets, _ := expand(s, e)
+		for _, t := range targets {
+			fields = append(fields, &ast.ColumnRef{At: e.At, Parts: append(slices.Clip(e.Parts), t.name)})
+		}
+	case *ast.FieldStar:
+		// The operand is bound again for each field, so it must not contain a subquery or a call.
+		_, named := e.X.(*ast.ColumnRef)
+		if _, numbered := e.X.(*ast.Param); stored || !named && !numbered {
+			return nil
+		}
+		targets, _ := b.fieldStar(s, e)
+		for _, t := range targets {
+			fields = append(fields, &ast.Field{At: e.At, X: e.X, Name: t.name})
+		}
+	}
+	return fields
 }

@@ -161,34 +161,6 @@ func (b *binder) expandVariable(s *scope, e *ast.ColumnRef) ([]target, error) {
 	return out, nil
 }
 
-// withVariableFields returns a VALUES list in which the fields of a variable replace each variable.*.
-func (b *binder) withVariableFields(s *scope, q *ast.Select) *ast.Select {
-	if !b.seesVariables() {
-		return q
-	}
-	out := *q
-	out.Values = make([][]ast.Expr, len(q.Values))
-	for i, row := range q.Values {
-		for _, e := range row {
-			var fields []value.Field
-			star, _ := e.(*ast.ColumnRef)
-			if star != nil && star.Star {
-				if v, _, _ := b.findVariable(s, star); v != nil {
-					fields = b.Variables.Types[v.Slot].Fields
-				}
-			}
-			if len(fields) == 0 || len(out.Values[i]) > maxTargets { // Binding reports the error.
-				out.Values[i] = append(out.Values[i], e)
-				continue
-			}
-			for _, f := range fields {
-				out.Values[i] = append(out.Values[i], &ast.ColumnRef{At: star.At, Parts: append(slices.Clip(star.Parts), f.Name)})
-			}
-		}
-	}
-	return &out
-}
-
 // variableOf returns the type of the variable that a parameter stands for, or nil.
 func (b *binder) variableOf(p *expr.Param) *interp.Type {
 	u := &b.variables

@@ -208,7 +208,7 @@ func (b *binder) checkInsertWidth(ins *insertion, n int, offset func(i int) int)
 // are computed for each row of ins.in, whose columns are in the scope s.
 func (b *binder) insertValues(s *scope, ins *insertion, q *ast.Select) error {
 	vs := &scope{items: s.items, unseen: s.unseen, ctes: s.ctes, clause: clauseValues}
-	q = b.withVariableFields(vs, q)
+	q = b.expandValueStars(vs, q)
 	if len(q.Values) == 1 && ins.in == nil { // PostgreSQL treats a single row as a select list
 		vs.sets = &setCalls{}
 	}
