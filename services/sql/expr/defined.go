@@ -1,6 +1,8 @@
 package expr
 
 import (
+	"slices"
+
 	"nodedb.internal/services/base/dberr"
 	"nodedb.internal/services/sql/expr/fn"
 	"nodedb.internal/services/sql/value"
@@ -35,15 +37,36 @@ func asComposite(row, like value.Value) value.Value {
 	return value.NewComposite(fields, vals)
 }
 
-// recordPath returns the cast between a composite type and record. To cast a record to a composite
-// type, a caller that knows the row's fields must cast them itself and call AsComposite.
+// recordPath returns the cast between a composite type and record. A caller that knows the fields of a
+// record casts them itself and calls AsComposite, which also accepts other names and types.
 func recordPath(from, to value.Type) (path, bool) {
 	if to.Ref == 0 {
 		return path{relabel: true}, true
 	}
-	return path{conv: func(*Ctx, value.Value) (value.Value, error) {
+	conv := func(c *Ctx, row value.Value) (value.Value, error) { return recordAs(c, row, to) }
+	return path{conv: conv, stable: true}, from.Ref == 0
+}
+
+// recordAs converts a record whose fields have the names and types of the composite type to. That is
+// true of the whole row of a table, which has the type record in an array or in the result of a function.
+func recordAs(c *Ctx, row value.Value, to value.Type) (value.Value, error) {
+	want, err := c.TextEnv().FieldsOf(to)
+	if err != nil {
+		return null, err
+	}
+	have, vals := value.UnpackRecord(row)
+	if !slices.EqualFunc(have, want, func(a, b value.Field) bool { return a.Name == b.Name && a.Type.Bare() == b.Type.Bare() }) {
 		return null, dberr.New(dberr.CannotCoerce, "cannot cast type record to %s", value.FormatType(to))
-	}}, from.Ref == 0
+	}
+	for i, f := range want {
+		if f.Type.Mod == 0 || vals[i].IsNull() {
+			continue
+		}
+		if vals[i], err = value.ApplyTypmod(vals[i], f.Type, false); err != nil {
+			return null, err
+		}
+	}
+	return value.NewComposite(want, vals), nil
 }
 
 // ReadDefined parses a literal of a user-defined type or of an array of one. It returns NULL and no
