@@ -23,6 +23,7 @@ type sessionView struct {
 	current map[string]string // the session's settings; copied before the first change
 	changed map[string]bool   // names of the settings to report in the result
 	path    []string
+	query   string // the client's statement; x.req is replaced while a routine runs
 	// as overrides the session's current user unless it is empty. See AsOwner and
 	// GatewayRequest.Own.
 	as  string
@@ -49,7 +50,7 @@ type settingChange struct {
 }
 
 func (v *sessionView) init(x *execution) {
-	v.x = x
+	v.x, v.query = x, x.req.SQL
 	v.useSnapshot(x.g.deps.Catalog.Current())
 	v.current = x.req.Session.Settings
 	if !x.req.Own {
@@ -105,6 +106,9 @@ func (v *sessionView) Database() string { return v.x.req.Session.Database }
 
 // BackendPID returns the process ID that was reported to the client.
 func (v *sessionView) BackendPID() int32 { return v.x.req.Session.PID }
+
+// Query returns the text of the statement that the client sent.
+func (v *sessionView) Query() string { return v.query }
 
 // TransactionID returns a number that increases with the transaction's start time.
 func (v *sessionView) TransactionID() int64 {

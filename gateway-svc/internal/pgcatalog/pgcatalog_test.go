@@ -29,6 +29,7 @@ func (s session) SearchPath() []string                  { return s.path }
 func (s session) Setting(string) (string, bool)         { return "x", true }
 func (s session) SetSetting(string, string, bool) error { return nil }
 func (s session) BackendPID() int32                     { return 7 }
+func (s session) Query() string                         { return "" }
 func (s session) TransactionID() int64                  { return 1 }
 
 func (s session) Privileges() *security.Snapshot                           { return sampleRights }

@@ -164,6 +164,7 @@ func (fakeSession) SearchPath() []string                   { return []string{"pu
 func (s fakeSession) Setting(name string) (string, bool)   { v, ok := s.settings[name]; return v, ok }
 func (s fakeSession) SetSetting(n, v string, _ bool) error { s.settings[n] = v; return nil }
 func (fakeSession) BackendPID() int32                      { return 7 }
+func (fakeSession) Query() string                          { return "SELECT 1" }
 func (fakeSession) TransactionID() int64                   { return 99 }
 
 type objects struct{}

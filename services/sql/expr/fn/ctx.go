@@ -59,6 +59,7 @@ type Session interface {
 	SetSetting(name, val string, local bool) error
 	BackendPID() int32
 	TransactionID() int64
+	Query() string // the client's statement, also within a routine
 }
 
 // Catalog provides information about schema objects, by OID, to SQL functions.

@@ -90,6 +90,13 @@ func transactionID(c *fn.Ctx) (value.Value, error) {
 	return value.NewInt(value.Int8, c.Session.TransactionID()), nil
 }
 
+func currentQuery(c *fn.Ctx) (value.Value, error) {
+	if c.Session == nil {
+		return null, fn.ErrNoSession("current_query()")
+	}
+	return value.NewText(c.Session.Query()), nil
+}
+
 func encodingName(*fn.Ctx) (value.Value, error) { return fn.Name("UTF8"), nil }
 
 func clientEncoding(c *fn.Ctx) (value.Value, error) {

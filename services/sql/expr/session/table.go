@@ -17,6 +17,7 @@ var Functions = []fn.Def{
 	{746, "session_user() name", "s", sessionUser},
 	{710, "getpgusername() name", "s", currentUser},
 	{861, "current_database() name", "s", currentDatabase},
+	{817, "current_query() text", "nv", currentQuery},
 	{1402, "current_schema() name", "s", currentSchema},
 	{1403, "current_schemas(bool) name[]", "s", currentSchemas},
 	{2077, "current_setting(text) text", "s", currentSetting},

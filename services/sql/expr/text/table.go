@@ -96,6 +96,8 @@ var Functions = []fn.Def{
 	{1285, "quote_literal(anyelement) text", "s", quoteLiteral},
 	{1289, "quote_nullable(text) text", "n", quoteNullable},
 	{1290, "quote_nullable(anyelement) text", "ns", quoteNullable},
+	{400, "hashtext(text) int4", "", hashText},
+	{448, "hashtextextended(text, int8) int8", "", hashTextExtended},
 	{2311, "md5(text) text", "", md5Hex},
 	{2321, "md5(bytea) text", "", md5Hex},
 	{3419, "sha224(bytea) bytea", "", sha224},
