@@ -74,7 +74,7 @@ SELECT count(*) FROM pg_class WHERE relkind = 'v' AND relfilenode <> 0;
 SELECT oid FROM pg_operator WHERE (oprcanmerge OR oprcanhash) AND oprcom = 0;
 SELECT typname FROM pg_type WHERE typcategory = 'A' AND typsubscript = 0;
 
--- NodeDB must say that it does not support these, and not blame the statement.
+-- If NodeDB does not support one of these, it must say so, and not blame the statement.
 SELECT * FROM json_populate_record(NULL::record, '{"a": 1}') AS defined (a int);
 WITH pairs (p) AS MATERIALIZED (SELECT ROW(1, 2)), copies AS (TABLE pairs) SELECT (p).f2 FROM copies;
 SELECT regoperator('=(int4,int4)')::text;
