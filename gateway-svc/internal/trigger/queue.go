@@ -148,7 +148,7 @@ func (q *Queue) AfterRow(s *Set, old, new []value.Value) error {
 		w := q.writeOf(s)
 		w.new = append(w.new, new)
 	}
-	return q.memory.Use(size, "AFTER triggers")
+	return q.memory.Use(size, "queue of AFTER triggers")
 }
 
 // EndStatement queues the AFTER STATEMENT triggers of s. A trigger that an earlier part of the
