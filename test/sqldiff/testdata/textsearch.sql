@@ -1,5 +1,6 @@
 -- Text search: the types, the parser, the configurations, ranks and headlines. NodeDB sends no notice
 -- for an empty query or a word that is too long.
+-- The OIDs of most configurations and dictionaries differ between servers, so the script selects their names.
 SET client_min_messages = warning;
 
 -- Values.
@@ -20,10 +21,10 @@ SELECT tsvectorsend('a:1,2B b'), tsquerysend('a:*A <2> !b');
 --! bind tsvector='a:1 b:2' text='a <-> b'
 SELECT $1, $1 @@ $2::tsquery;
 --! bind =german text=Häuser
-SELECT to_tsvector($1, $2), $1::regconfig;
+SELECT to_tsvector($1, $2), $1::regconfig::text;
 SELECT v FROM unnest('{b,a:1,a,"a b",a:2,a:1A,""}'::tsvector[]) v ORDER BY v;
 SELECT DISTINCT q FROM unnest('{b,a,a,a&b,a|b,!a,a<->b,a<2>b}'::tsquery[]) q ORDER BY q;
-SELECT to_json('a:1'::tsvector), pg_typeof('a'::tsquery), 'english'::regconfig::text, '{simple,"pg_catalog.german"}'::regconfig[];
+SELECT to_json('a:1'::tsvector), pg_typeof('a'::tsquery), 'english'::regconfig::text, '{simple,"pg_catalog.german"}'::regconfig[]::text, '{simple}'::regconfig[];
 SELECT 'nothing'::regconfig;
 SELECT 'nothing'::regdictionary;
 
@@ -31,21 +32,21 @@ SELECT 'nothing'::regdictionary;
 SELECT * FROM ts_token_type('default');
 SELECT * FROM ts_parse('default', 'http://www.example.com:8080/a/b?c=1 ada@example.org /usr/local/bin ./x ~user 1.5 -2 +3e-4 8.4.1 up-to-date naïve-1a <a href="x">&lt;</a> <script>hidden</script> r2d2');
 SELECT * FROM ts_parse('nothing', 'a');
-SELECT * FROM ts_debug('english', 'The Brightest supernovae, 2 of them');
+SELECT alias, description, token, dictionaries::text, dictionary::text, lexemes FROM ts_debug('english', 'The Brightest supernovae, 2 of them');
 SELECT alias, lexemes FROM ts_debug('Running');
 SELECT ts_lexize('english_stem', 'Stars'), ts_lexize('english_stem', 'the'), ts_lexize('simple', 'YeS'), ts_lexize('german_stem', 'Häuser');
-SELECT c, to_tsvector(c, t) FROM (VALUES
+SELECT c::text, to_tsvector(c, t) FROM (VALUES
   ('arabic'::regconfig, 'الكتب المدرسية'), ('danish', 'og bøgerne'), ('dutch', 'de fietsen'), ('english', 'the generously flying'), ('finnish', 'ja taloissa'),
   ('french', 'les châteaux'), ('german', 'die Häuser'), ('hungarian', 'és házakban'), ('irish', 'an bhfuinneog'), ('italian', 'le biciclette'),
   ('norwegian', 'og bilene'), ('portuguese', 'os corações'), ('romanian', 'cărțile mele'), ('russian', 'и книгами running'), ('spanish', 'los corazones'),
   ('swedish', 'och bilarna'), ('tamil', 'புத்தகங்கள்'), ('turkish', 've kitapları'), ('simple', 'The Books')) v (c, t);
 SELECT cfgname, prsname FROM pg_ts_config c JOIN pg_ts_parser p ON p.oid = cfgparser WHERE cfgname IN ('simple', 'english') ORDER BY 1;
-SELECT maptokentype, mapdict::regdictionary FROM pg_ts_config_map WHERE mapcfg = 'russian'::regconfig ORDER BY 1;
+SELECT maptokentype, mapdict::regdictionary::text FROM pg_ts_config_map WHERE mapcfg = 'russian'::regconfig ORDER BY 1;
 SELECT dictname, dictinitoption FROM pg_ts_dict WHERE dictname IN ('simple', 'english_stem', 'tamil_stem') ORDER BY 1;
 
 -- The default configuration.
 SHOW default_text_search_config;
-SELECT to_tsvector('The cats'), 'the cats' @@ 'cat', 'the cats'::text @@ 'cat & !dog'::tsquery, get_current_ts_config();
+SELECT to_tsvector('The cats'), 'the cats' @@ 'cat', 'the cats'::text @@ 'cat & !dog'::tsquery, get_current_ts_config()::text;
 PREPARE words AS SELECT to_tsvector('The cats'), plainto_tsquery('The cats');
 EXECUTE words;
 SET default_text_search_config = simple;
@@ -98,7 +99,7 @@ CREATE TABLE posts (id int PRIMARY KEY, lang regconfig DEFAULT 'english', title 
 INSERT INTO posts (id, lang, title, body, saved) VALUES (1, DEFAULT, 'Fat cats', 'They sat on mats', 'cat'), (2, 'german', 'Häuser', NULL, 'haus & !cat'), (3, 'simple', 'Cats', 'fat', NULL);
 ALTER TABLE posts ADD heading tsvector GENERATED ALWAYS AS (to_tsvector('english', title)) STORED;
 UPDATE posts SET body = 'Rats' WHERE id = 2;
-SELECT * FROM posts ORDER BY id;
+SELECT posts::text FROM posts ORDER BY id;
 SELECT id FROM posts WHERE words @@ saved ORDER BY id;
 SELECT id FROM posts WHERE to_tsvector(title) @@ to_tsquery('cats') ORDER BY id;
 CREATE INDEX posts_words ON posts USING gin (words);
