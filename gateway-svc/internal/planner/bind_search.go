@@ -8,6 +8,7 @@ import (
 	"nodedb.internal/gateway-svc/internal/planner/optimize"
 	"nodedb.internal/gateway-svc/internal/sql/ast"
 	"nodedb.internal/services/base/dberr"
+	"nodedb.internal/services/schema/catalog"
 	"nodedb.internal/services/sql/expr"
 	"nodedb.internal/services/sql/expr/relevance"
 	"nodedb.internal/services/sql/value"
@@ -127,9 +128,32 @@ func (b *binder) planTextStatistics(p *physical.Prepared) error {
 		if err != nil {
 			return err
 		}
+		if s.Index != nil && s.Index.Where != nil {
+			if err := b.needPredicateColumns(t.Scan.Collection.ID, s.Index); err != nil {
+				return err
+			}
+		}
 		p.TextStatistics, p.Shape.Reads = append(p.TextStatistics, s), physical.Many
 	}
 	b.relevance.texts = nil
+	return nil
+}
+
+// needPredicateColumns requires the SELECT privilege on the columns in the predicate of a partial index,
+// from each role that reads the table. Scores reveal which words the rows that satisfy the predicate have.
+func (b *binder) needPredicateColumns(table catalog.ID, x *catalog.Index) error {
+	predicate, err := decodeStored(x.Where)
+	if err != nil {
+		return err
+	}
+	expr.Columns(predicate, func(c *expr.Column) {
+		for i := range b.needs {
+			n := &b.needs[i]
+			if n.Table.ID == table && n.Privileges == catalog.SelectPrivilege && !slices.Contains(n.Columns, uint32(c.Index)) {
+				n.Columns = append(n.Columns, uint32(c.Index))
+			}
+		}
+	})
 	return nil
 }
 

@@ -25,6 +25,7 @@ func TestTextRanking(t *testing.T) {
 	t.Run("scores do not depend on the plan", func(t *testing.T) { testScoresOfAllPlans(t, n) })
 	t.Run("errors", func(t *testing.T) { testTextErrors(t, n.sql(t)) })
 	t.Run("hidden rows", func(t *testing.T) { testHiddenTexts(t, n) })
+	t.Run("hidden columns", func(t *testing.T) { testHiddenPredicate(t, n) })
 	t.Run("fusion", func(t *testing.T) { testFusion(t, n.sql(t)) })
 }
 
@@ -119,6 +120,18 @@ func testTextErrors(t *testing.T, s session) {
 	} {
 		s.want(statement, want)
 	}
+}
+
+func testHiddenPredicate(t *testing.T, n node) {
+	owner := n.sql(t)
+	owner.do(`CREATE USER clerk PASSWORD '`+password+`'`, `CREATE TABLE letters (id int PRIMARY KEY, body text, flagged bool)`,
+		`INSERT INTO letters VALUES (1, 'raft', true)`, `CREATE INDEX ON letters USING search (body) WHERE flagged`,
+		`GRANT SELECT (id, body) ON letters TO clerk`)
+	clerk := n.sqlAs(t, "clerk")
+	const query = `SELECT id FROM letters WHERE search(body, 'raft') > 0`
+	clerk.want(query, "42501")
+	owner.do(`GRANT SELECT (flagged) ON letters TO clerk`)
+	clerk.want(query, "1")
 }
 
 func testHiddenTexts(t *testing.T, n node) {
