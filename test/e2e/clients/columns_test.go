@@ -38,6 +38,7 @@ func TestColumnsOnPostgres(t *testing.T) {
 		t.Fatal(err)
 	}
 	want, got := columns(t, c), columns(t, connect(t, start(t)))
+	want["pg_catalog.nodedb_index_memory"] = "v: node text, relid oid, index_relid oid, schema_name name, collection_name name, index_name name, state text, rows bigint, dead_rows bigint, backlog bigint, bytes bigint, node_bytes bigint, node_limit bigint"
 	want["pg_catalog.nodedb_retention_policies"] = "v: relid oid, schema_name name, collection_name name, policy_name name, drop_after interval, paused boolean"
 	want["pg_catalog.nodedb_series"] = "v: relid oid, schema_name name, collection_name name, slice_seconds bigint, max_series bigint"
 	want["pg_catalog.nodedb_series_columns"] = "v: relid oid, schema_name name, collection_name name, column_name name, column_number smallint, role text, data_type text"
