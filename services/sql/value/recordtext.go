@@ -7,6 +7,12 @@ import (
 	"nodedb.internal/services/sql/value/internal/ascii"
 )
 
+// maxFieldEscapes limits the quotes and backslashes in the text of one field. Each level of nested rows
+// doubles them, so a short statement could otherwise use up the memory of the process.
+const maxFieldEscapes = 64 << 20
+
+// appendRecord panics if a field exceeds maxFieldEscapes, because text output cannot return an error.
+// The panic fails only the statement or its connection.
 func appendRecord(dst []byte, v Value, env *Env) []byte {
 	dst = append(dst, '(')
 	for r := readRecord(v); r.next(); {
@@ -20,6 +26,9 @@ func appendRecord(dst []byte, v Value, env *Env) []byte {
 		if !recordNeedsQuotes(text) {
 			dst = append(dst, text...)
 			continue
+		}
+		if len(text) > maxFieldEscapes && strings.Count(text, `"`)+strings.Count(text, `\`) > maxFieldEscapes {
+			panic("the text form of a row is too long; use fewer levels of nested rows")
 		}
 		dst = append(dst, '"')
 		for i := range len(text) {
