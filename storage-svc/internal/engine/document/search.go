@@ -173,10 +173,13 @@ func (s *searcher) findMore(ctx context.Context, limit int) (err error) {
 	return err
 }
 
-// These are the numbers of hits per round when all are wanted.
+// A search fetches its hits from the index in rounds. These constants size the rounds.
 const (
-	firstRound   = 64      // if the read may stop early
-	largestRound = 1 << 14 // for an unranked search; a ranked one begins anew in each round
+	// firstRound is the size of the first round if the read may stop early.
+	firstRound = 64
+	// largestRound limits the rounds of an unranked search. A ranked search has no such limit,
+	// because it starts over in each round and small rounds would repeat its work.
+	largestRound = 1 << 14
 	allHits      = math.MaxInt32
 )
 
