@@ -108,11 +108,18 @@ func TestOthersGoOnWhileTheWheelWaitsForTheDisk(t *testing.T) {
 	})
 }
 
+// delayDisk makes all operations that need the disk call wait first. It lets the background walk
+// finish before that. A step holds the store's mutex while it waits for the disk, and fake time
+// would never advance if the walk were waiting for that mutex.
+func (h *testHost) delayDisk(wait func(context.Context) error) {
+	h.store.tasks.Wait()
+	h.disk = wait
+}
+
 // stall blocks all operations that need the disk.
 func (h *testHost) stall() (lift func()) {
-	h.store.tasks.Wait() // fake time would not advance while the walk waits for the mutex
 	lifted := make(chan struct{})
-	h.disk = func(ctx context.Context) error { return notYet(lifted).await(ctx) }
+	h.delayDisk(notYet(lifted).await)
 	return func() { close(lifted) }
 }
 
@@ -129,17 +136,17 @@ func (h *testHost) expectAnswers() {
 }
 
 // Under steady writes the backlog never shrinks, so every flush takes equally long.
-func TestWhoNeedsASlowDiskGetsHisTurn(t *testing.T) {
+func TestARequestThatNeedsASlowDiskCompletes(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
 		h := crowded(t)
-		h.disk = func(ctx context.Context) error {
+		h.delayDisk(func(ctx context.Context) error {
 			select {
 			case <-time.After(time.Second):
 				return nil
 			case <-ctx.Done():
 				return ctx.Err()
 			}
-		}
+		})
 		h.expect("keys l", "*1 $1 l")
 	})
 }
