@@ -27,6 +27,8 @@ type environments struct {
 	key         plancache.Key // of the current environment, without a statement
 	numbers     map[environmentKey]int
 	numbered    int
+	// catalogChanges counts the snapshots that seen has had.
+	catalogChanges int
 }
 
 // environmentInputs changes whenever the environment may have.
@@ -57,6 +59,9 @@ func (r *routineRunner) Environment() int {
 
 func (r *routineRunner) updateEnvironment() {
 	x, v := r.x, &r.x.view
+	if r.seen.snap != v.snap {
+		r.catalogChanges++
+	}
 	r.seen = environmentInputs{v.snap, v.as, v.edits, r.readOnly}
 	r.key = v.planCacheKey("", nil)
 	k := environmentKey{v.snap, r.key, v.getSetting("plpgsql.variable_conflict"), r.readOnly}
@@ -72,6 +77,9 @@ func (r *routineRunner) updateEnvironment() {
 	r.c.Env, r.c.Types, r.c.Catalog, r.c.TxnTime = now.Env, now.Types, now.Catalog, now.TxnTime
 	r.c.Session, r.c.Sequences, r.c.Routines = now.Session, now.Sequences, now.Routines
 }
+
+// CatalogChanges implements interp.Host.
+func (r *routineRunner) CatalogChanges() int { return r.catalogChanges }
 
 // Setting implements interp.Host.
 func (r *routineRunner) Setting(name string) string { return r.x.view.getSetting(name) }

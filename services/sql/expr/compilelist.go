@@ -268,7 +268,7 @@ func (k *compiler) compileField(e *Field) (Func, error) {
 	if err != nil {
 		return nil, err
 	}
-	i := e.Index
+	i, want, named := e.Index, e.Typ, e.X.Type().Ref != 0
 	return func(c *Ctx, b *value.Batch, row int) (value.Value, error) {
 		v, err := x(c, b, row)
 		if err != nil || v.IsNull() {
@@ -277,6 +277,12 @@ func (k *compiler) compileField(e *Field) (Func, error) {
 		if i >= value.RecordLen(v) {
 			return null, dberr.New(dberr.DatatypeMismatch, "record has no field %d", i+1)
 		}
-		return value.RecordField(v, i), nil
+		// A function that the statement calls may have altered the type after the statement was planned.
+		field := value.RecordField(v, i)
+		if got := value.Of(field.Kind()); named && got.Kind != want.Kind && !field.IsNull() && (got.Category() != 'S' || want.Category() != 'S') {
+			return null, dberr.New(dberr.DatatypeMismatch, "attribute %d has wrong type", i+1).
+				WithDetail("Table has type %s, but query expects %s.", value.FormatType(value.RecordFieldType(v, i)), value.FormatType(want))
+		}
+		return field, nil
 	}, nil
 }

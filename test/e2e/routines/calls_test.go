@@ -10,6 +10,7 @@ func TestCalls(t *testing.T) {
 	for name, test := range map[string]func(*testing.T, string){
 		"volatility": volatility, "inlining": inlining, "partial index": partialIndex, "replacement": replacement,
 		"hidden rows": hiddenRows, "execute privilege": executePrivilege, "owner of all objects": ownerOfAllObjects,
+		"altered types": alteredTypes,
 	} {
 		t.Run(name, func(t *testing.T) { test(t, dsn) })
 	}
@@ -160,4 +161,39 @@ func ownerOfAllObjects(t *testing.T, dsn string) {
 	c.want("ALTER FUNCTION f SET search_path = pg_temp", "42501")
 	c.want("CREATE FUNCTION g() RETURNS int LANGUAGE sql SECURITY DEFINER RETURN 2; SELECT g()", "2")
 	c.want("ALTER FUNCTION g OWNER TO nodedb", "42501")
+}
+
+// Variables follow the changes that a routine makes to their types.
+func alteredTypes(t *testing.T, dsn string) {
+	c := connectToSchema(t, dsn)
+	c.do(`CREATE TYPE c AS (a int, b text, n int); CREATE TABLE t (a int, b text, n int);
+		CREATE FUNCTION widen() RETURNS c LANGUAGE plpgsql AS $$
+			DECLARE v c := (5, 'x', 7); BEGIN ALTER TYPE c ALTER ATTRIBUTE a TYPE float8; RETURN v; END $$;
+		CREATE FUNCTION widen_all() RETURNS c[] LANGUAGE plpgsql AS $$
+			DECLARE v c := (5, 'x', 7); BEGIN ALTER TYPE c ALTER ATTRIBUTE a TYPE float8; RETURN ARRAY[v]; END $$`)
+	const widen = "ALTER TYPE c ALTER ATTRIBUTE a TYPE float8;"
+	for _, tc := range []struct{ change, show, want string }{
+		{widen, "(SELECT (v).a + 1), v.a / 2, (list[1]).a + 1, (r.inside).a + 1", "(6,2.5,6,6)"},
+		{widen + "v := (1.5, 'y', 8);", "v.a + 1, v", `(2.5,"(1.5,y,8)")`},
+		{"ALTER TYPE c DROP ATTRIBUTE a;", "(v).b, v.n, list", `(x,7,"{""(x,7)""}")`},
+		{"ALTER TYPE c ADD ATTRIBUTE z int; v.z := 9;", "v, (list[1]).z", `("(5,x,7,9)",)`},
+		{"ALTER TYPE c RENAME ATTRIBUTE n TO m;", "v.m, (v).m", "(7,7)"},
+		{"ALTER TABLE t DROP COLUMN b;", "w.n, (w).n", "(7,7)"},
+		{"BEGIN " + widen + " v.a := v.a + 1; RAISE division_by_zero; EXCEPTION WHEN OTHERS THEN END;", "v.a / 4, (v).a / 4", "(1,1)"},
+		{"FOR r IN SELECT v AS inside FROM generate_series(1, 2) LOOP " + widen + " END LOOP;", "(r.inside).a + 1, 0", "(6,0)"},
+		{"ALTER TYPE c ALTER ATTRIBUTE b TYPE int;", "v, 0", "22P02"},
+		{"", "(widen()).a + 1, 0", "42804"},
+		{"", "((widen_all())[1]).a + 1, 0", "42804"},
+	} {
+		c.notices = nil
+		_, err := c.query(`BEGIN; DO $$ DECLARE v c := (5, 'x', 7); list c[] := ARRAY[v]; w t := (5, 'x', 7); r record;
+			BEGIN SELECT v AS inside INTO r; ` + tc.change + ` RAISE NOTICE '%', ROW(` + tc.show + `); END $$`)
+		got := strings.Join(c.notices, " ")
+		if err != nil {
+			got = code(err)
+		}
+		if c.do("ROLLBACK"); got != tc.want {
+			t.Errorf("%s %s: got %s (%v), want %s", tc.change, tc.show, got, err, tc.want)
+		}
+	}
 }

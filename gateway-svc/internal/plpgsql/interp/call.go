@@ -107,6 +107,9 @@ func (f *frame) runBody(args []value.Value) error {
 	}
 	f.during = ""
 	how, err := f.runBlock(in.Body)
+	if err == nil {
+		err = f.checkResultType()
+	}
 	if err != nil {
 		return f.trace(err)
 	}

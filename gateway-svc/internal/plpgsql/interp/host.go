@@ -13,6 +13,8 @@ type Host interface {
 	// Environment returns a number that identifies the current catalog, user and search path. Types
 	// and statements stay valid while it is the same. It is never 0.
 	Environment() int
+	// CatalogChanges returns a number that grows whenever Environment finds another catalog.
+	CatalogChanges() int
 	Setting(name string) string
 
 	// ResolveType resolves a declared type other than variable%TYPE.

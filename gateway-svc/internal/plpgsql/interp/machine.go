@@ -94,6 +94,10 @@ type frame struct {
 	held, charged int
 	operand       [1]value.Value // the parameter of a cast
 
+	// The variables are up to date with these results of Host.Environment and Host.CatalogChanges.
+	environment, catalogChanges int
+	catalogChanged              bool // since the call began
+
 	// These fields make up the context line. at is nil between statements, and during replaces the
 	// kind of statement. query is the SQL that is running, if it is not a plain expression.
 	at        *syntax.At
@@ -162,6 +166,7 @@ func (m *Machine) push(in *Instance) *frame {
 		in.sites, in.declared = make([]site, in.Fragments), make([]declaredType, len(in.Vars))
 	}
 	*f = frame{Variables: Variables{Values: f.Values, Types: f.Types}, declared: f.declared, m: m, in: in, caller: m.top, held: slotBytes * len(f.Values)}
+	f.environment, f.catalogChanges = m.host.Environment(), m.host.CatalogChanges()
 	m.top, m.C.Params = f, f.Values
 	m.depth++
 	return f

@@ -22,6 +22,11 @@ type site struct {
 // prepare returns the site of a fragment, prepared for the current environment and variables.
 func (f *frame) prepare(q *syntax.SQL, limit int, partial *syntax.Target) (*site, error) {
 	s, environment := &f.in.sites[q.Number], f.m.host.Environment()
+	if environment != f.environment {
+		if err := f.followCatalog(); err != nil {
+			return nil, err
+		}
+	}
 	valid := s.environment == environment && s.query.Limit == limit
 	for i := 0; valid && i < len(s.types); i++ {
 		valid = s.types[i] == f.Types[q.Uses[i].Slot]
@@ -121,7 +126,11 @@ func (f *frame) runDynamic(q *Query, params *Variables, res *Result) error {
 // eval evaluates an expression.
 func (f *frame) eval(q *syntax.SQL) (value.Value, *Type, error) {
 	if v := q.Variable; v != nil {
-		return f.Values[v.Slot], f.Types[v.Slot], nil
+		var err error
+		if t := f.Types[v.Slot]; t != nil && holdsRows(t.Type) {
+			err = f.followCatalog()
+		}
+		return f.Values[v.Slot], f.Types[v.Slot], err
 	}
 	s, err := f.prepare(q, exprLimit, nil)
 	if err != nil {

@@ -102,6 +102,14 @@ func (f *frame) chargeVariables() error {
 
 // assign converts a value of type from and stores it in a variable or a field.
 func (f *frame) assign(to syntax.Target, v value.Value, from *Type) (err error) {
+	if holdsRows(from.Type) {
+		if v, err = f.upToDate(v, from.Type); err != nil {
+			return err
+		}
+		if f.catalogChanged {
+			from = f.currentType(from)
+		}
+	}
 	if to.Field != "" {
 		return f.assignField(to, v, from)
 	}
@@ -188,6 +196,9 @@ func (f *frame) assignField(to syntax.Target, v value.Value, from *Type) error {
 // assignRow stores a row of type t in a row variable, or in a list of targets. A nil row stands for
 // NULL in all columns. The values must not change later.
 func (f *frame) assignRow(targets []syntax.Target, t *Type, row []value.Value) error {
+	if err := f.followCatalog(); err != nil {
+		return err
+	}
 	if to := targets[0]; len(targets) == 1 && to.Field == "" && f.declared[to.Var.Slot].IsRow() {
 		want := f.declared[to.Var.Slot]
 		if want.isAnyRecord() {
@@ -200,6 +211,9 @@ func (f *frame) assignRow(targets []syntax.Target, t *Type, row []value.Value) e
 			return err
 		}
 		v, err := f.buildRow(t.Fields, row, want)
+		if err == nil {
+			v, err = f.upToDate(v, want.Type)
+		}
 		if err == nil && want.Domain != 0 {
 			v, err = f.cast(v, want.Type, want)
 		}
