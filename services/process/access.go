@@ -42,6 +42,7 @@ var callers = map[wire.Method][]pki.Role{
 	wire.GatewayCancel:        {pki.Frontend},
 	wire.GatewayRenewSessions: {pki.Frontend},
 	wire.GatewayKeyspace:      {pki.Frontend},
+	wire.GatewayAwaitChanges:  {pki.Frontend},
 	wire.GatewayLeaderships:   {pki.Storage},
 
 	wire.FrontendSessions:           {pki.Gateway},

@@ -356,3 +356,9 @@ func splitStatements(sql string) []rpcclient.StatementSpan {
 func (g *Gateway) Keyspace(context.Context, *rpcclient.KeyspaceRequest) ([]byte, error) {
 	return nil, dberr.New(dberr.FeatureNotSupported, "this gateway has no keyspaces")
 }
+
+// AwaitChanges waits until ctx ends, because the fake has no change logs.
+func (g *Gateway) AwaitChanges(ctx context.Context, _ []rpcclient.ChangeWatch) ([]rpcclient.ChangeWatch, error) {
+	<-ctx.Done()
+	return nil, ctx.Err()
+}

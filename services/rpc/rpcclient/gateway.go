@@ -33,6 +33,11 @@ type Gateway interface {
 	// response of a plan.KeyspaceRun or plan.Feed. A plan.KeyspaceAwait has no response. An error
 	// whose Safety is not Unknown means that no part of the batch was executed.
 	Keyspace(ctx context.Context, req *KeyspaceRequest) ([]byte, error)
+	// AwaitChanges waits until some of the logs may have records above the timestamps of their watches,
+	// and returns those watches with higher timestamps. It also returns after DDL that can affect
+	// readers. After less than a minute it returns an empty list. It belongs to no session, and reveals
+	// no data.
+	AwaitChanges(ctx context.Context, watches []ChangeWatch) ([]ChangeWatch, error)
 }
 
 // ErrEnough is returned by a Sink when the client wants no more rows, because its portal was closed or

@@ -31,6 +31,8 @@ func (s *Server) Serve(ctx context.Context, m wire.Method, body []byte, part fun
 		return s.serveStorage(ctx, m, body, part)
 	case wire.GatewayKeyspace:
 		return s.serveKeyspace(ctx, body, part)
+	case wire.GatewayAwaitChanges:
+		return s.serveAwaitChanges(ctx, body)
 	case wire.StorageShard, wire.StorageWaits:
 		return s.serveReplicas(ctx, m, body)
 	case wire.MembershipWatch, wire.MembershipChange, wire.MembershipTimestamps, wire.MembershipHorizon:

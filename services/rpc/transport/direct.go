@@ -153,3 +153,11 @@ func (c directGateway) Keyspace(ctx context.Context, req *rpcclient.KeyspaceRequ
 	}
 	return g.Keyspace(ctx, req)
 }
+
+func (c directGateway) AwaitChanges(ctx context.Context, watches []rpcclient.ChangeWatch) ([]rpcclient.ChangeWatch, error) {
+	g, err := loadService(&c.l.gateway, "gateway")
+	if err != nil {
+		return nil, err
+	}
+	return g.AwaitChanges(ctx, watches)
+}

@@ -69,6 +69,10 @@ func (gateway) End(_ context.Context, s *rpcclient.Session, commit bool) (*rpccl
 func (gateway) Close(_ context.Context, id rpcclient.SessionID) error {
 	return dberr.New(dberr.InvalidCursorName, "close %d", id[0])
 }
+func (gateway) AwaitChanges(context.Context, []rpcclient.ChangeWatch) ([]rpcclient.ChangeWatch, error) {
+	return nil, nil
+}
+
 func (gateway) Keyspace(context.Context, *rpcclient.KeyspaceRequest) ([]byte, error) { return nil, nil }
 
 func (gateway) Cancel(_ context.Context, id rpcclient.SessionID) error { return nil }

@@ -106,6 +106,8 @@ type GatewayRequest struct {
 	// Own marks a statement that the frontend itself issues against OwnSchema. It runs as the first
 	// superuser, inside the client's transaction.
 	Own bool
+	// Live must be set if SQL is a LIVE SELECT.
+	Live *Live
 }
 
 // OwnSchema is the schema in which frontends store the responses to requests with an idempotency
@@ -228,6 +230,8 @@ type Result struct {
 	// Unexpected is set if the statement's effect exceeds GatewayRequest.Expected. Nothing was run
 	// in that case.
 	Unexpected bool
+	// Progress is set if the statement has read changes, and has returned all the rows that it read.
+	Progress *Progress
 }
 
 // StatementSpan is the byte range of one statement in a text that contains several.

@@ -22,6 +22,7 @@ type gatewayForm struct {
 	Arguments  string
 	Expected   uint8
 	Own        bool
+	Live       []byte
 }
 
 func (f *fields) unpackIdempotency(w *gatewayForm) Idempotency {
@@ -51,7 +52,7 @@ func (r *GatewayRequest) Append(dst []byte) []byte {
 		Params: packValues(r.Params), Arguments: r.Arguments, Implicit: r.Implicit, Prepared: packPrepared(r.Prepared),
 		Data: packFormats(r.Formats), Key: packID(r.Idempotency.Session), Sequence: r.Idempotency.Sequence,
 		Catalog: r.Catalog, SessionID: packKept(r.SessionObjects), Locks: PackLockRequests(r.Locks), LockVerb: uint8(r.LockVerb), Operation: packOperation(r.Operation),
-		Expected: uint8(r.Expected), Own: r.Own,
+		Expected: uint8(r.Expected), Own: r.Own, Live: packLive(r.Live),
 	})
 }
 
@@ -66,7 +67,7 @@ func DecodeGatewayRequest(b []byte) (*GatewayRequest, error) {
 		Params: f.unpackValues(w.Params), Arguments: w.Arguments, Implicit: w.Implicit, Prepared: f.unpackPrepared(w.Prepared),
 		Formats: unpackFormats(w.Data), Idempotency: f.unpackIdempotency(w), Catalog: w.Catalog, Own: w.Own,
 		SessionObjects: f.unpackSessionObjects(w.SessionID), Locks: f.unpackLockRequests(w.Locks), LockVerb: lock.Verb(w.LockVerb), Operation: f.unpackOperation(w.Operation),
-		Expected: Effect(w.Expected),
+		Expected: Effect(w.Expected), Live: f.unpackLive(w.Live),
 	}
 	return r, f.requireSession(r.Session)
 }

@@ -98,6 +98,7 @@ const (
 	GatewayLeaderships   Method = 38 // Leaderships
 	GatewayRenewSessions Method = 39 // SessionIDs; the response is empty
 	GatewayKeyspace      Method = 40 // KeyspaceRequest; the response is raw bytes, in parts if it is large
+	GatewayAwaitChanges  Method = 41 // ChangeWatches, also as the response
 
 	RaftSend           Method = 48 // RaftAppend
 	RaftSendChunk      Method = 49 // RaftChunk

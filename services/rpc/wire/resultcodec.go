@@ -75,6 +75,7 @@ type resultForm struct {
 	SequenceValues      []byte
 	Locks               []byte
 	Unexpected          bool
+	Progress            []byte
 }
 
 // Append appends the result's encoding. encodeErr appends the form of Result.Err:
@@ -89,7 +90,7 @@ func (r *Result) Append(dst []byte, encodeErr func([]byte, error) []byte) []byte
 		}),
 		Session:       packList(r.Session, func(dst []byte, a SessionAction) []byte { return appendBytes(dst, appendAction(nil, &a)) }),
 		NeedsPrepared: r.NeedsPrepared, Catalog: r.Catalog, NeedsSessionObjects: r.NeedsSessionObjects, SequencesChanged: r.SequencesChanged, SequenceValues: packDrawn(r.SequenceValues),
-		Locks: PackLockRequests(r.Locks), Unexpected: r.Unexpected,
+		Locks: PackLockRequests(r.Locks), Unexpected: r.Unexpected, Progress: packProgress(r.Progress),
 	}
 	if r.Err != nil {
 		f.Err = encodeErr(nil, r.Err)
@@ -111,6 +112,7 @@ func DecodeResult(b []byte, decodeErr func([]byte) error) (*Result, error) {
 		Tag: w.Tag, Empty: w.Empty, TxnStatus: TxnStatus(w.TxnStatus), ImplicitOpen: w.ImplicitOpen,
 		Settings: f.unpackSettings(w.Settings), Unset: f.unpackStrings(w.Unset), Changes: f.unpackSettingChanges(w.Changes), NeedsPrepared: w.NeedsPrepared, Catalog: w.Catalog,
 		NeedsSessionObjects: w.NeedsSessionObjects, SequencesChanged: w.SequencesChanged, SequenceValues: f.unpackSequenceValues(w.SequenceValues), Locks: f.unpackLockRequests(w.Locks), Unexpected: w.Unexpected,
+		Progress: f.unpackProgress(w.Progress),
 	}
 	notices, err := unpackForms(w.Notices, decodeNotice)
 	r.Notices = keepFirstError(&f, notices, err)

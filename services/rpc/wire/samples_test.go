@@ -242,6 +242,9 @@ func samples() []sample {
 			NeedsPrepared: "q", Catalog: 13,
 		}},
 		{"gateway-request-expected", &GatewayRequest{Session: &Session{ID: SessionID{9}}, SQL: "SELECT", Expected: NoEffect}},
+		{"gateway-request-live", &GatewayRequest{Session: session, SQL: "LIVE SELECT * FROM t", Live: &Live{After: "01", Limit: 2}}},
+		{"result-progress", &Result{TxnStatus: Idle, Progress: &Progress{Logs: []uint32{16384}, Position: "01", Frontier: 2}}},
+		{"change-watches", ChangeWatches{{Log: 16384, After: 2}}},
 		{"result-unexpected", &Result{TxnStatus: Idle, Unexpected: true}},
 		{"result-needs-kept", &Result{TxnStatus: Open, NeedsSessionObjects: true}},
 		{"result-drew", &Result{Tag: "SELECT 1", TxnStatus: Idle, SequencesChanged: true, SequenceValues: []SequenceValue{{16400, -1 << 40}, {1 << 31, 7}}}},
@@ -363,6 +366,8 @@ func decode(like any, b []byte) (any, error) {
 		return e, err
 	case *GatewayRequest:
 		return DecodeGatewayRequest(b)
+	case ChangeWatches:
+		return DecodeChangeWatches(b)
 	case *KeyspaceRequest:
 		return DecodeKeyspaceRequest(b)
 	case *DescribeRequest:
