@@ -197,6 +197,8 @@ func TestEveryKindIsKept(t *testing.T) {
 	samples := []Record{ // in the order in which changes returns them
 		catalog.ACLs.Put(&catalog.ACL{Object: catalog.Database}),
 		catalog.APIKeys.Put(&catalog.APIKey{Name: "ci", Role: 10, SCRAM: "v"}),
+		catalog.ChangeLogs.Put(&catalog.ChangeLog{ID: 16396, Table: 16384, Markers: []catalog.Marker{{Kind: catalog.StartMarker}}, Layouts: []*catalog.Collection{collection(0, 0)}}),
+		catalog.Streams.Put(&catalog.Stream{ID: 16395, Name: "s", Tables: []catalog.StreamTable{{Table: 16384}}}),
 		catalog.Collections.Put(collection(16384, 2)),
 		catalog.DefaultACLs.Put(&catalog.DefaultACL{Role: 10, Kind: catalog.TableObject}),
 		catalog.Denials.Put(&catalog.Denial{Denied: catalog.Denied{APIKey: "ci"}, By: "nodedb"}),

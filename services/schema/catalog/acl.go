@@ -61,6 +61,7 @@ const (
 	TypeObject     ObjectKind = "type"
 	FunctionObject ObjectKind = "function"
 	DatabaseObject ObjectKind = "database"
+	StreamObject   ObjectKind = "change stream"
 )
 
 // Privileges returns all privileges that apply to objects of the kind, and those that PUBLIC has by
@@ -77,6 +78,8 @@ func (k ObjectKind) Privileges() (all, public Privileges) {
 		return UsagePrivilege, UsagePrivilege
 	case FunctionObject:
 		return ExecutePrivilege, ExecutePrivilege
+	case StreamObject:
+		return SelectPrivilege, 0
 	case DatabaseObject:
 		return CreatePrivilege | TemporaryPrivilege | ConnectPrivilege, TemporaryPrivilege | ConnectPrivilege
 	}

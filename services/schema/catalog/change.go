@@ -22,6 +22,7 @@ type Change struct {
 	PutSetting       *PutSetting       `json:"put_setting,omitempty"`
 	Comment          *Comment          `json:"comment,omitempty"`
 	AuditTable       *AuditTable       `json:"audit_table,omitempty"`
+	TrimChangeLog    *TrimChangeLog    `json:"trim_change_log,omitempty"`
 	// Record directly puts or drops a record of a kind that needs no job.
 	Record *Record `json:"record,omitempty"`
 
@@ -111,6 +112,8 @@ type Action struct {
 	PutTrigger   *Trigger      `json:"put_trigger,omitempty"` // ID 0 creates a trigger
 	AlterTrigger *AlterTrigger `json:"alter_trigger,omitempty"`
 	DropTrigger  ID            `json:"drop_trigger,omitempty"`
+
+	SetChanges *bool `json:"set_changes,omitempty"`
 
 	// The following action is for keyspaces.
 	SetEvents *string `json:"set_events,omitempty"`

@@ -58,7 +58,10 @@ type Dependency struct {
 type walker struct {
 	visit func(d Dependency, id *ID) // id is nil for a target that has only a name
 	// visitExpr gets the stored expressions, whose references only package expr can find. It may be nil.
-	visitExpr      func(*Expr)
+	visitExpr func(*Expr)
+	// visitCapture and visitStart get what reportCapture and reportStart report. They may be nil.
+	visitCapture   func(table ID)
+	visitStart     func(*uint64)
 	part, partName string
 }
 
@@ -123,6 +126,7 @@ func (r Record) Remap(newID func(Dependency) (ID, error), editExpr func(*Expr) e
 				err = editExpr(e)
 			}
 		},
+		visitStart: func(start *uint64) { *start = 0 },
 	})
 	if err != nil {
 		return Record{}, err

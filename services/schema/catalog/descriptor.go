@@ -101,6 +101,12 @@ type Collection struct {
 	Policies         []Policy `json:"policies,omitempty"` // sorted by name
 	// Triggers is sorted by name, which is the order in which they fire.
 	Triggers []Trigger `json:"triggers,omitempty"`
+	// Log is the ID of the log to which writers add the table's changes, or 0 if they are not captured.
+	// A rewrite keeps it. See capture.go for how it is set.
+	Log ID `json:"log,omitempty"`
+
+	// Changes is set by ALTER TABLE ... SET (changes = on). It keeps the table captured for LIVE SELECT.
+	Changes bool `json:"changes,omitempty"`
 
 	Life Life `json:"life,omitempty"`
 	// Since is the timestamp at which this collection replaced an earlier one with the same name, or

@@ -18,25 +18,27 @@ import (
 
 // samples holds one record of each kind.
 var samples = map[string]Record{
-	"collection":  Collections.Put(descriptor(16384, 2, "a")),
-	"previous":    Previous.Put(descriptor(16384, 1, "a")),
-	"user":        Users.Put(&User{ID: 10, Name: "Grüße", Superuser: true, SCRAM: "s"}),
-	"setting":     Settings.Put(&Setting{Name: "gc_window", Value: "1h"}),
-	"shards":      ShardMap.Put(new(EvenShards(2, "n1"))),
-	"node":        Nodes.Put(&Node{Name: "n1", Role: RoleAll, Epoch: 3}),
-	"type":        Types.Put(&Type{ID: TypeID(16390), Name: "mood", Form: Enum, Labels: NewLabels([]string{"sad", "ok"})}),
-	"routine":     Routines.Put(&Routine{ID: RoutineID(16393), Name: "f", Kind: Function, Params: []Param{{Name: "a", Mode: In}}}),
-	"schema":      Schemas.Put(&Schema{ID: 16391, Name: "pg_temp_1", PID: 1001}),
-	"extension":   Extensions.Put(&Extension{ID: 16392, Name: "pgcrypto", Schema: "public"}),
-	"draft":       Drafts.Put(&Draft{ID: DraftID{1}, Savepoints: []int{2}}),
-	"hold":        RecordLocks.Put(&RecordLock{Draft: DraftID{1}, Before: []Before{{1, Collections.Put(descriptor(16384, 1, "a"))}}}),
-	"membership":  Memberships.Put(&Membership{Member: 16393, Role: 16394, Grantor: FirstUser, Admin: true}),
-	"acl":         ACLs.Put(&ACL{Object: Database, Grants: []Grant{{Grantee: 16393, Grantor: FirstUser, Privileges: CreatePrivilege}}}),
-	"default acl": DefaultACLs.Put(&DefaultACL{Role: FirstUser, Kind: TableObject}),
-	"api_key":     APIKeys.Put(&APIKey{Name: "ci", Role: 16393, SCRAM: "s"}),
-	"denial":      Denials.Put(&Denial{Denied: Denied{APIKey: "ci"}, By: "nodedb"}),
-	"login_rules": LoginRules.Put(&RuleList{Version: 1, Rules: []LoginRule{{Number: 1, Methods: ByKey}}}),
-	"unheard of":  {Kind: "unheard of", Key: "k", Value: json.RawMessage(`{"a":[1,2]}`)}, // a kind from a newer release
+	"collection":    Collections.Put(descriptor(16384, 2, "a")),
+	"previous":      Previous.Put(descriptor(16384, 1, "a")),
+	"user":          Users.Put(&User{ID: 10, Name: "Grüße", Superuser: true, SCRAM: "s"}),
+	"setting":       Settings.Put(&Setting{Name: "gc_window", Value: "1h"}),
+	"shards":        ShardMap.Put(new(EvenShards(2, "n1"))),
+	"node":          Nodes.Put(&Node{Name: "n1", Role: RoleAll, Epoch: 3}),
+	"type":          Types.Put(&Type{ID: TypeID(16390), Name: "mood", Form: Enum, Labels: NewLabels([]string{"sad", "ok"})}),
+	"routine":       Routines.Put(&Routine{ID: RoutineID(16393), Name: "f", Kind: Function, Params: []Param{{Name: "a", Mode: In}}}),
+	"schema":        Schemas.Put(&Schema{ID: 16391, Name: "pg_temp_1", PID: 1001}),
+	"extension":     Extensions.Put(&Extension{ID: 16392, Name: "pgcrypto", Schema: "public"}),
+	"draft":         Drafts.Put(&Draft{ID: DraftID{1}, Savepoints: []int{2}}),
+	"hold":          RecordLocks.Put(&RecordLock{Draft: DraftID{1}, Before: []Before{{1, Collections.Put(descriptor(16384, 1, "a"))}}}),
+	"membership":    Memberships.Put(&Membership{Member: 16393, Role: 16394, Grantor: FirstUser, Admin: true}),
+	"acl":           ACLs.Put(&ACL{Object: Database, Grants: []Grant{{Grantee: 16393, Grantor: FirstUser, Privileges: CreatePrivilege}}}),
+	"default acl":   DefaultACLs.Put(&DefaultACL{Role: FirstUser, Kind: TableObject}),
+	"api_key":       APIKeys.Put(&APIKey{Name: "ci", Role: 16393, SCRAM: "s"}),
+	"denial":        Denials.Put(&Denial{Denied: Denied{APIKey: "ci"}, By: "nodedb"}),
+	"login_rules":   LoginRules.Put(&RuleList{Version: 1, Rules: []LoginRule{{Number: 1, Methods: ByKey}}}),
+	"change stream": Streams.Put(&Stream{ID: 16395, Name: "s", Tables: []StreamTable{{Table: 16384, Start: 7}}, Operations: AllEvents, Start: 7}),
+	"change log":    ChangeLogs.Put(&ChangeLog{ID: 16396, Table: 16384, Markers: []Marker{{At: 7, Kind: StartMarker, Collection: 16384}}, Layouts: []*Collection{descriptor(0, 0, "a")}}),
+	"unheard of":    {Kind: "unheard of", Key: "k", Value: json.RawMessage(`{"a":[1,2]}`)}, // a kind from a newer release
 }
 
 func descriptor(id ID, version uint32, name string) *Collection {

@@ -5,6 +5,9 @@ package catalog
 // because most of them are inside stored expressions.
 
 func (c *Collection) walkReferences(w walker) {
+	if c.Changes {
+		w.reportCapture(c.ID)
+	}
 	if c.OwnedBy != nil { // The schema change that drops the table or the column also drops the sequence.
 		w.reportEntity(&c.OwnedBy.Collection, PartDependency, "owning table")
 	}
