@@ -2,7 +2,7 @@ package catalog
 
 import "slices"
 
-// These are the predefined roles, which have no catalog records. All except the last also exist in
+// These are the predefined roles, which have no catalog records. All except the last two also exist in
 // PostgreSQL, with the same OIDs.
 const (
 	Monitor         ID = 3373
@@ -18,6 +18,8 @@ const (
 	// OwnAllObjects has the owner's privileges on every relation, schema and type. Users upgraded
 	// from a release without privileges become its members.
 	OwnAllObjects ID = 9100
+	// UseWebhooks may define and run webhooks, which make the server send requests to other hosts.
+	UseWebhooks ID = 9101
 )
 
 // OwnAllObjectsName is the role name of OwnAllObjects.
@@ -33,6 +35,7 @@ var predefined = []*User{
 	{ID: ReadAllStats, Name: "pg_read_all_stats", NoLogin: true},
 	{ID: SignalBackend, Name: "pg_signal_backend", NoLogin: true},
 	{ID: StatScanTables, Name: "pg_stat_scan_tables", NoLogin: true},
+	{ID: UseWebhooks, Name: "pg_use_webhooks", NoLogin: true},
 	{ID: WriteAllData, Name: "pg_write_all_data", NoLogin: true},
 }
 

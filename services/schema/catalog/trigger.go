@@ -92,8 +92,20 @@ type Trigger struct {
 	Deferrable   bool `json:"deferrable,omitempty"`
 	Deferred     bool `json:"deferred,omitempty"`
 
+	// Async is set for a trigger that fires after the commit, from the table's change log.
+	Async *AsyncTrigger `json:"async,omitempty"`
+
 	Mode    TriggerMode `json:"mode"`
 	Comment string      `json:"comment,omitempty"`
+}
+
+// AsyncTrigger holds what only an asynchronous trigger has.
+type AsyncTrigger struct {
+	// Since is the commit timestamp of the transaction that created or restarted the trigger. Only later
+	// changes fire it. It is 0 until that transaction has ended.
+	Since uint64 `json:"since,omitempty"`
+	// Revision rises with each change of the trigger. Unlike the table's version, it survives a rewrite.
+	Revision uint64 `json:"revision,omitempty"`
 }
 
 // AlterTrigger sets the properties of a trigger that only the owner of its table may change. It
@@ -134,10 +146,15 @@ func (c *Collection) ConstraintTriggerNamed(name string) *Trigger {
 	return nil
 }
 
-// TriggerEvents returns the events for which the collection has a trigger that is not disabled.
+// HasAsyncTrigger reports whether the collection has an asynchronous trigger, even a disabled one.
+func (c *Collection) HasAsyncTrigger() bool {
+	return slices.ContainsFunc(c.Triggers, func(t Trigger) bool { return t.Async != nil })
+}
+
+// TriggerEvents returns the events for which the collection has a synchronous trigger that is not disabled.
 func (c *Collection) TriggerEvents() (events TriggerEvents) {
 	for i := range c.Triggers {
-		if t := &c.Triggers[i]; t.Mode != FiresNever {
+		if t := &c.Triggers[i]; t.Mode != FiresNever && t.Async == nil {
 			events |= t.Events
 		}
 	}

@@ -27,6 +27,8 @@ type View struct {
 	Unpopulated bool `json:"unpopulated,omitempty"`
 	// Graph is set for a property graph.
 	Graph *Graph `json:"graph,omitempty"`
+	// Alert is set for an alert.
+	Alert *Alert `json:"alert,omitempty"`
 }
 
 // ViewSource is one reference to a collection in a view's query.
@@ -56,6 +58,8 @@ func (c *Collection) Kind() string {
 		return "sequence"
 	case c.IsGraph():
 		return "property graph"
+	case c.IsAlert():
+		return "alert"
 	case c.IsView():
 		return "view"
 	case c.View != nil:
