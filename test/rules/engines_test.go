@@ -22,6 +22,7 @@ var knowEngines = []string{
 	"services/schema/plan/kv.go",
 	"services/schema/plan/keyspace.go",
 	"services/schema/plan/series.go",
+	"services/schema/plan/topic.go",
 	"services/schema/catalog/seriesrules.go",
 	"services/schema/catalog/retention.go",
 	storageEngines,

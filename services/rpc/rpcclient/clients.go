@@ -38,7 +38,7 @@ func (s storageClient) Execute(ctx context.Context, req *wire.ExecuteRequest, si
 	}
 	var ahead pieces
 	m := executeMethod(req)
-	if m == wire.StorageKeyspace { // keyspace responses carry bytes instead of rows
+	if m == wire.StorageKeyspace || req.Op.Kind() == plan.KindReadChanges { // These responses carry bytes instead of rows.
 		take = ahead.addPiece
 	}
 	b, err := s.conn.Call(ctx, m, req.Append(nil), take)

@@ -41,6 +41,8 @@ type ExecuteRequest struct {
 	// Unchanged makes the read return no rows and fail unless it finds the same data at Txn.Snapshot
 	// as at ReadTS, ignoring the transaction's own writes.
 	Unchanged bool
+	// TriggerDepth counts the asynchronous triggers that led to a write. Change records store it.
+	TriggerDepth uint8
 
 	By Principal
 }

@@ -42,6 +42,7 @@ type executeRequestForm struct {
 	TemporaryRole      bool
 	Definer            uint32
 	Frozen             bool
+	TriggerDepth       uint8
 }
 
 // Append appends the request's encoding.
@@ -56,6 +57,7 @@ func (r *ExecuteRequest) Append(dst []byte) []byte {
 		Together: packList(r.Together, appendReadPart), Waiter: r.Session, Unchanged: r.Unchanged,
 		User: r.By.User, RequiredPrivileges: packList(r.By.RequiredPrivileges, appendNeed), Catalog: r.By.Catalog, Draft: packID(r.By.Draft), Enforcement: r.By.Enforcement, Job: r.By.Job,
 		Login: r.By.Login, TemporaryRole: r.By.TemporaryRole, Definer: uint32(r.By.Definer), Frozen: r.Txn.Frozen,
+		TriggerDepth: r.TriggerDepth,
 	}
 	if r.Prepare != nil {
 		f.Prepare = AppendOp(nil, r.Prepare)
@@ -78,7 +80,7 @@ func DecodeExecuteRequest(b []byte) (*ExecuteRequest, error) {
 		ReadTS: w.ReadTS, TimeoutMS: w.TimeoutMS,
 		Idempotency: Idempotency{Session: f.unpackID(w.Session), Sequence: w.Sequence},
 		Request:     w.Request, Trace: f.unpackID(w.Trace), LockTimeoutMS: w.LockTimeoutMS,
-		Together: f.readParts(w.Together), Session: w.Waiter, Unchanged: w.Unchanged,
+		Together: f.readParts(w.Together), Session: w.Waiter, Unchanged: w.Unchanged, TriggerDepth: w.TriggerDepth,
 		By: Principal{
 			User: w.User, RequiredPrivileges: f.needList(w.RequiredPrivileges), Login: w.Login, TemporaryRole: w.TemporaryRole,
 			Catalog: w.Catalog, Draft: f.unpackID(w.Draft), Enforcement: w.Enforcement, Job: w.Job, Definer: catalog.ID(w.Definer),

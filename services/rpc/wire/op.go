@@ -15,7 +15,7 @@ type opForm struct {
 // ops holds the codec of every operation, indexed by kind. It merges the tables that the individual
 // files declare.
 var ops = func() (all [256]opForm) {
-	for _, table := range []map[plan.Kind]opForm{documentOps, kvOps, keyspaceOps, seriesOps, sequenceOps, txnOps, lockOps, searchOps} {
+	for _, table := range []map[plan.Kind]opForm{documentOps, kvOps, keyspaceOps, seriesOps, sequenceOps, txnOps, lockOps, searchOps, changeOps} {
 		for k, f := range table {
 			all[k] = f
 		}

@@ -5,6 +5,7 @@ import (
 
 	"nodedb.internal/services/base/dberr"
 	"nodedb.internal/services/schema/catalog"
+	"nodedb.internal/services/schema/change"
 	"nodedb.internal/services/schema/plan"
 	"nodedb.internal/services/sql/expr"
 	"nodedb.internal/services/sql/lock"
@@ -126,6 +127,17 @@ func samples() []sample {
 		{"op-bulk-delete", request(&plan.BulkDelete{Source: source, Access: plan.Access{Span: span}, Returning: returning})},
 		{"op-truncate", request(&plan.Truncate{Table: table})},
 		{"op-statistics", request(&plan.Statistics{Table: table, Effort: plan.QuickSample, Have: 7})},
+		{"op-read-changes", request(&plan.ReadChanges{
+			Logs: []catalog.ID{change.SchemaLog, 16400}, After: change.End(1 << 50), UpTo: 1 << 51, Tables: []plan.Table{table}, MaxBytes: 4096,
+		})},
+		{"op-await-changes", request(&plan.AwaitChanges{Watches: []change.Watch{{Log: 16400, After: 1 << 50, Held: true}}, Wait: plan.MaxAwait})},
+		{"op-trim-changes", request(&plan.TrimChanges{Log: 16400, UpTo: 1 << 50})},
+		{"op-write-markers", request(&plan.WriteMarkers{Markers: []change.Marker{{
+			Kind: change.Truncated, Log: 16400, Collection: 16390, Replacement: 16410, Version: 1, Under: 16409, Draft: catalog.DraftID(txn), Number: 2, Catalog: 77,
+		}}})},
+		{"op-publish", &ExecuteRequest{
+			Shard: 1, TriggerDepth: 3, Op: &plan.Publish{Table: table, VShard: 9, Messages: []plan.Message{{ID: []byte("id"), Hash: 7, Tuple: []byte("tuple"), At: 1 << 50}}},
+		}},
 		{"op-size", request(&plan.Size{Collection: 16390, Index: 16391})},
 		{"activities", Activities{{1001, "ada", "nodedb", "psql", "[::1]:5", "f1", "pgwire", true, Open, "SELECT 1", 1, 2, 3, 4}}},
 		{"interruption", &Interruption{PID: 1001, Terminate: true, User: "ada"}},

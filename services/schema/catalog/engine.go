@@ -13,6 +13,7 @@ const (
 	KeyValue   Engine = "key_value"
 	Keyspace   Engine = "keyspace"
 	TimeSeries Engine = "timeseries"
+	Topic      Engine = "topic"    // has only a log of messages
 	Sequence   Engine = "sequence" // holds one value and has no columns
 	Viewed     Engine = "view"     // no rows of its own
 )

@@ -80,6 +80,12 @@ const (
 	KindSearchCounts  Kind = 113
 	KindAwaitShadow   Kind = 114
 	KindReportShadows Kind = 115
+
+	KindReadChanges  Kind = 128
+	KindAwaitChanges Kind = 129
+	KindTrimChanges  Kind = 130
+	KindWriteMarkers Kind = 131
+	KindPublish      Kind = 132
 )
 
 // Op is an operation. The set is closed.

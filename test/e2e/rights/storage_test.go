@@ -38,7 +38,7 @@ func operations(t plan.Table) (all []operation) {
 		catalog.InsertPrivilege: {
 			&plan.PointInsert{Write: write}, &plan.PointUpsert{Write: write}, &plan.BatchInsert{Write: write}, &plan.Claim{Table: t},
 			&plan.KVPut{Table: t}, &plan.Bundle{Ops: []plan.Op{&plan.BatchInsert{Write: write}, &plan.Claim{Table: t}}},
-			&plan.Ingest{Table: t, Rows: &series.Batch{}},
+			&plan.Ingest{Table: t, Rows: &series.Batch{}}, &plan.Publish{Table: t},
 		},
 		catalog.UpdatePrivilege: {
 			&plan.PointUpdate{Update: plan.Update{Source: source}}, &plan.BulkUpdate{Update: plan.Update{Source: source}},
@@ -49,6 +49,7 @@ func operations(t plan.Table) (all []operation) {
 		catalog.TruncatePrivilege: {&plan.Truncate{Table: t}},
 		0: {
 			&plan.Statistics{Table: t}, &plan.Size{}, &plan.Locking{}, &plan.Feed{}, &plan.ReportShadows{},
+			&plan.ReadChanges{}, &plan.AwaitChanges{}, &plan.TrimChanges{}, &plan.WriteMarkers{},
 			&plan.DrawValues{Table: t}, &plan.ReadSequence{Table: t}, &plan.SetSequence{Table: t}, &plan.ReturnValues{Table: t},
 			&plan.Prepare{}, &plan.Decide{}, &plan.Resolve{}, &plan.Commit{}, &plan.Inquire{}, &plan.Settle{}, &plan.Renew{}, &plan.Release{},
 		},
