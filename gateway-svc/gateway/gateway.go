@@ -138,7 +138,7 @@ func (g *Gateway) Build(env *process.Env) error {
 		// Other gateways take over the sessions that this one refuses.
 		env.Leave("open transactions", server.Leave)
 	}
-	buildTasks(env, coordinator)
+	buildTasks(taskDeps{env: env, coordinator: coordinator, server: server})
 	env.Serve(server)
 	return nil
 }

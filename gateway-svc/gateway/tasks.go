@@ -1,7 +1,10 @@
 package gateway
 
 import (
+	"context"
+
 	"nodedb.internal/gateway-svc/internal/event"
+	"nodedb.internal/gateway-svc/internal/executor"
 	"nodedb.internal/gateway-svc/internal/retention"
 	"nodedb.internal/gateway-svc/internal/txn"
 	"nodedb.internal/services/base/clock"
@@ -11,16 +14,49 @@ import (
 	"nodedb.internal/services/schema/catalog"
 )
 
+// taskDeps holds what the sources of background tasks are built from.
+type taskDeps struct {
+	env         *process.Env
+	coordinator *txn.Coordinator
+	server      *executor.Gateway
+	runner      *event.Runner
+}
+
+// taskSources lists the features that have background tasks.
+func taskSources(d taskDeps) []event.Source {
+	series := &retention.Enforcer{Router: d.coordinator.Router(), Registries: d.env.Registries(), Clock: clock.Now, Timestamp: d.coordinator.Timestamp}
+	return []event.Source{
+		series.Source(),
+	}
+}
+
 // buildTasks connects the runner of background tasks. Steps need the shards, so an orderly stop lets
 // them finish before anything shuts down.
-func buildTasks(env *process.Env, coordinator *txn.Coordinator) {
-	policies := &retention.Enforcer{Router: coordinator.Router(), Registries: env.Registries(), Clock: clock.Now, Timestamp: coordinator.Timestamp}
-	runner := event.New(event.Deps{
+func buildTasks(d taskDeps) {
+	env := d.env
+	d.runner = event.New(event.Deps{
 		Catalog: env.Catalog(), Node: env.Node(), Gateways: func() []string { return liveGateways(env) },
-		Logger: env.Logger(), Metrics: env.Metrics(),
-	}, policies.Source())
-	env.Go(lifecycle.GatewayEnable, "background tasks", runner.Run)
-	env.Leave("background steps", runner.Leave)
+		RunAs: func(ctx context.Context, role string, work func(event.Tx) error) error {
+			return d.server.RunAs(ctx, role, func(tx *executor.Tx) error { return work(tx) })
+		},
+		Clock: clock.Now, Timestamp: d.coordinator.Timestamp, Logger: env.Logger(), Metrics: env.Metrics(),
+	})
+	d.runner.Register(taskSources(d)...)
+	d.server.UseTasks(d.runner)
+	env.Go(lifecycle.GatewayEnable, "background tasks", d.runner.Run)
+	env.Leave("background steps", d.runner.Leave)
+	if members := env.Liveness(); members != nil {
+		env.Go(lifecycle.GatewayEnable, "task assignment", func(ctx context.Context) error {
+			events := members.Subscribe()
+			defer events.Close()
+			for {
+				d.runner.Reassign()
+				if _, err := events.Next(ctx); err != nil {
+					return nil // ctx has ended
+				}
+			}
+		})
+	}
 }
 
 // liveGateways returns this gateway and those that the failure detector considers alive.

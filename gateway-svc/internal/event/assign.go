@@ -8,7 +8,7 @@ import (
 
 // rankOf returns the number of gateways that take precedence over node for a task. It uses rendezvous
 // hashing, so a gateway that joins or leaves changes the assignment only of its own tasks.
-func rankOf(node string, gateways []string, key taskKey) (rank int) {
+func rankOf(node string, gateways []string, key Key) (rank int) {
 	own := assignmentWeight(node, key)
 	for _, other := range gateways {
 		if assignmentWeight(other, key) > own {
@@ -19,7 +19,7 @@ func rankOf(node string, gateways []string, key taskKey) (rank int) {
 }
 
 // assignmentWeight must be the same in all processes and releases.
-func assignmentWeight(node string, key taskKey) uint64 {
-	sum := sha256.Sum256(fmt.Appendf(nil, "%s\x00%d\x00%s", key.kind, key.id, node))
+func assignmentWeight(node string, key Key) uint64 {
+	sum := sha256.Sum256(fmt.Appendf(nil, "%s\x00%d\x00%s", key.Kind, key.ID, node))
 	return binary.BigEndian.Uint64(sum[:])
 }

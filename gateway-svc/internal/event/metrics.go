@@ -15,7 +15,7 @@ type metrics struct {
 	running prometheus.Gauge
 }
 
-func newMetrics(r prometheus.Registerer, sources []Source) *metrics {
+func newMetrics(r prometheus.Registerer) *metrics {
 	m := &metrics{
 		tasks: prometheus.NewGaugeVec(prometheus.GaugeOpts{
 			Name: "nodedb_events_tasks", Help: "Background tasks that are defined in the cluster.",
@@ -28,14 +28,16 @@ func newMetrics(r prometheus.Registerer, sources []Source) *metrics {
 			Name: "nodedb_events_running_steps", Help: "Steps of background tasks that this gateway is running.",
 		}),
 	}
-	for _, s := range sources {
-		m.tasks.WithLabelValues(s.Kind)
-		for _, outcome := range []string{stepDone, stepInterrupted, stepFailed} {
-			m.steps.WithLabelValues(s.Kind, outcome)
-		}
-	}
 	if r != nil {
 		r.MustRegister(m.tasks, m.steps, m.running)
 	}
 	return m
+}
+
+// addKind makes the metrics of a kind appear before its first step.
+func (m *metrics) addKind(kind string) {
+	m.tasks.WithLabelValues(kind)
+	for _, outcome := range []string{stepDone, stepInterrupted, stepFailed} {
+		m.steps.WithLabelValues(kind, outcome)
+	}
 }

@@ -2,51 +2,18 @@ package event
 
 import (
 	"context"
-	"errors"
 	"log/slog"
-	"strings"
 	"sync"
 	"time"
 
 	"github.com/prometheus/client_golang/prometheus"
 
-	"nodedb.internal/services/base/backoff"
 	"nodedb.internal/services/base/dberr"
-	"nodedb.internal/services/base/panics"
 	"nodedb.internal/services/schema/catalog"
 )
 
-const (
-	// maxSteps limits the steps that a gateway runs at the same time.
-	maxSteps = 16
-	// stepTimeout keeps a step that hangs from occupying its slot forever.
-	stepTimeout = time.Minute
-	// After a failed step, a task waits between firstRetry and lastRetry.
-	firstRetry = 100 * time.Millisecond
-	lastRetry  = time.Minute
-	// The gateway ranked second runs a task in one of standbyRounds rounds.
-	standbyRounds = 10
-)
-
-// Task is recurring work that one gateway does for the cluster.
-type Task struct {
-	// ID identifies the task among those of its Source.
-	ID catalog.ID
-	// Definition describes what the task does. When it changes, the task restarts and is due at once.
-	Definition string
-	// Interval is the pause after a successful step. It must be positive.
-	Interval time.Duration
-	// Step does the work once. It must return soon after ctx ends.
-	Step func(ctx context.Context) error
-}
-
-// Source provides the tasks of one kind.
-type Source struct {
-	// Kind names the tasks in metrics and logs.
-	Kind string
-	// Tasks lists the tasks that a catalog without uncommitted changes defines.
-	Tasks func(*catalog.Snapshot) []Task
-}
+// maxSteps limits the steps that a gateway runs at the same time.
+const maxSteps = 16
 
 // Deps are the dependencies of a Runner.
 type Deps struct {
@@ -54,8 +21,13 @@ type Deps struct {
 	// Node is the name of this gateway. Gateways lists the live gateways, including this one.
 	Node     string
 	Gateways func() []string
-	Logger   *slog.Logger
-	Metrics  prometheus.Registerer // may be nil
+	// RunAs calls work in a new transaction of a role, and commits if work returns nil.
+	RunAs func(ctx context.Context, role string, work func(Tx) error) error
+	// Clock is the gateway's clock, and Timestamp fetches a timestamp from the oracle.
+	Clock     func() time.Time
+	Timestamp func(context.Context) (uint64, error)
+	Logger    *slog.Logger
+	Metrics   prometheus.Registerer // may be nil
 }
 
 // Runner runs the tasks of its sources.
@@ -64,27 +36,35 @@ type Runner struct {
 	sources []Source
 	metrics *metrics
 
-	slots   chan struct{}   // holds one element for each running step
-	leaving context.Context // ends when Leave is called
-	leave   context.CancelFunc
+	slots     semaphore
+	kindSlots map[string]semaphore
+	leaving   context.Context // ends when Leave is called
+	leave     context.CancelFunc
+
+	mu      sync.Mutex // guards workers
+	workers map[Key]*worker
 }
 
-// New returns a Runner for the tasks of sources.
-func New(deps Deps, sources ...Source) *Runner {
-	r := &Runner{deps: deps, sources: sources, slots: make(chan struct{}, maxSteps), metrics: newMetrics(deps.Metrics, sources)}
+// semaphore holds one element for each running step.
+type semaphore chan struct{}
+
+// New returns a Runner without sources.
+func New(deps Deps) *Runner {
+	r := &Runner{deps: deps, slots: make(semaphore, maxSteps), kindSlots: map[string]semaphore{}, metrics: newMetrics(deps.Metrics)}
 	r.leaving, r.leave = context.WithCancel(context.Background())
 	return r
 }
 
-type taskKey struct {
-	kind string
-	id   catalog.ID
-}
-
-// worker is the goroutine of one task.
-type worker struct {
-	definition string
-	stop       context.CancelFunc
+// Register adds sources of tasks. It must be called before any other method.
+func (r *Runner) Register(sources ...Source) {
+	for _, s := range sources {
+		r.sources = append(r.sources, s)
+		r.kindSlots[s.Kind] = make(semaphore, maxSteps)
+		if s.MaxSteps > 0 {
+			r.kindSlots[s.Kind] = make(semaphore, s.MaxSteps)
+		}
+		r.metrics.addKind(s.Kind)
+	}
 }
 
 // Run follows the catalog and runs its tasks until ctx ends. It then cancels the remaining steps
@@ -92,9 +72,8 @@ type worker struct {
 func (r *Runner) Run(ctx context.Context) error {
 	var running sync.WaitGroup
 	defer running.Wait()
-	var workers map[taskKey]worker
 	for snap := r.deps.Catalog.Current(); ; {
-		workers = r.reconcileWorkers(ctx, snap.Committed(), workers, &running)
+		r.reconcileWorkers(ctx, snap.Committed(), &running)
 		var err error
 		if snap, err = r.deps.Catalog.Newer(ctx, snap.Version); err != nil {
 			return nil // ctx has ended
@@ -102,97 +81,60 @@ func (r *Runner) Run(ctx context.Context) error {
 	}
 }
 
-// reconcileWorkers starts workers for new and changed tasks, stops the outdated ones, and returns the current set.
-func (r *Runner) reconcileWorkers(ctx context.Context, snap *catalog.Snapshot, old map[taskKey]worker, running *sync.WaitGroup) map[taskKey]worker {
-	current := make(map[taskKey]worker, len(old))
+// reconcileWorkers starts workers for new and changed tasks, and stops the outdated ones.
+func (r *Runner) reconcileWorkers(ctx context.Context, snap *catalog.Snapshot, running *sync.WaitGroup) {
+	r.mu.Lock()
+	defer r.mu.Unlock()
+	old, gateways := r.workers, r.deps.Gateways()
+	r.workers = make(map[Key]*worker, len(old))
 	for _, source := range r.sources {
 		tasks := source.Tasks(snap)
 		r.metrics.tasks.WithLabelValues(source.Kind).Set(float64(len(tasks)))
 		for _, task := range tasks {
-			key := taskKey{source.Kind, task.ID}
-			if w, ok := old[key]; ok && w.definition == task.Definition {
-				current[key] = w
+			if task.Paused || task.Step == nil {
+				continue
+			}
+			key := Key{source.Kind, task.ID}
+			if w := old[key]; w != nil && !w.task.restartsAs(&task) {
+				r.workers[key] = w
 				delete(old, key)
+				w.assign(gateways)
+				w.catalogChanged.notify()
 				continue
 			}
 			ctx, stop := context.WithCancel(ctx)
-			current[key] = worker{task.Definition, stop}
-			running.Go(func() { r.runTask(ctx, key, task) })
+			w := newWorker(r.NewStep(source.Kind, task), !source.NoCursors, gateways, stop)
+			r.workers[key] = w
+			running.Go(func() { w.run(ctx) })
 		}
 	}
 	for _, w := range old {
 		w.stop()
 	}
-	return current
 }
 
-// runTask repeats the steps of a task that are assigned to this gateway, until ctx ends or the Runner leaves.
-func (r *Runner) runTask(ctx context.Context, key taskKey, task Task) {
-	for round, failures := 1, 0; ; round++ {
-		var err error
-		rank := rankOf(r.deps.Node, r.deps.Gateways(), key)
-		if rank == 0 || rank == 1 && round%standbyRounds == 0 {
-			if !r.acquireSlot(ctx) {
-				return
-			}
-			err = r.runStep(ctx, key, task)
-		}
-		pause := task.Interval
-		if err == nil {
-			failures = 0
-		} else {
-			pause = backoff.Jitter(backoff.Delay(failures, firstRetry, lastRetry))
-			failures++
-		}
-		if !backoff.Sleep(ctx, pause) {
-			return
-		}
+// Reassign distributes the tasks again. It must be called when the live gateways have changed.
+func (r *Runner) Reassign() {
+	r.mu.Lock()
+	defer r.mu.Unlock()
+	gateways := r.deps.Gateways()
+	for _, w := range r.workers {
+		w.assign(gateways)
 	}
 }
 
-// acquireSlot waits until another step may run. It returns false if none will.
-func (r *Runner) acquireSlot(ctx context.Context) bool {
+// acquire waits until another step may run. It returns false if none will.
+func (r *Runner) acquire(ctx context.Context, slots semaphore) bool {
 	select {
-	case r.slots <- struct{}{}:
+	case slots <- struct{}{}:
 		if ctx.Err() == nil && r.leaving.Err() == nil {
 			return true
 		}
-		<-r.slots
+		<-slots
 	case <-ctx.Done():
 	case <-r.leaving.Done():
 	}
 	return false
-}
-
-// runStep runs one step in a slot that the caller has acquired, and records its outcome.
-func (r *Runner) runStep(ctx context.Context, key taskKey, task Task) error {
-	defer func() { <-r.slots }()
-	r.metrics.running.Inc()
-	defer r.metrics.running.Dec()
-	limited, cancel := context.WithTimeout(ctx, stepTimeout)
-	defer cancel()
-	err := panics.Catch(func() error { return task.Step(limited) })
-	outcome := stepFailed
-	switch {
-	case err == nil:
-		outcome = stepDone
-	case panics.Is(err):
-		panics.Log(r.deps.Logger, "a background task", err, "kind", key.kind, "id", key.id)
-	case ctx.Err() != nil || isTemporary(err):
-		outcome = stepInterrupted
-		r.deps.Logger.Debug("a background task was interrupted", "kind", key.kind, "id", key.id, "error", err)
-	default:
-		r.deps.Logger.Warn("a background task failed and will be retried", "kind", key.kind, "id", key.id, "error", err)
-	}
-	r.metrics.steps.WithLabelValues(key.kind, outcome).Inc()
-	return err
-}
-
-// isTemporary reports whether an error is caused by the state of the cluster rather than by the task.
-func isTemporary(err error) bool {
-	code := dberr.CodeOf(err)
-	return code.Safety() != dberr.Final || errors.Is(err, context.DeadlineExceeded) ||
-		strings.HasPrefix(code.SQLState(), "53") && code != dberr.OutOfMemory
 }
 
 // Leave stops new steps from starting, and waits until the running ones have finished or ctx ends.

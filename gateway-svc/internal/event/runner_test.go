@@ -39,7 +39,8 @@ func (c *cluster) start(t *testing.T, node string) (r *Runner, stop func()) {
 		c.mu.Lock()
 		defer c.mu.Unlock()
 		return slices.Clone(c.alive)
-	}}, Source{Kind: "test", Tasks: func(*catalog.Snapshot) []Task { return c.tasksOf(node) }})
+	}})
+	r.Register(Source{Kind: "test", NoCursors: true, Tasks: func(*catalog.Snapshot) []Task { return c.tasksOf(node) }})
 	ctx, stop := context.WithCancel(t.Context())
 	go r.Run(ctx)
 	return r, stop
@@ -51,11 +52,11 @@ func (c *cluster) tasksOf(node string) []Task {
 	defer c.mu.Unlock()
 	tasks := slices.Clone(c.tasks)
 	for i, task := range tasks {
-		tasks[i].Step = func(ctx context.Context) error {
+		tasks[i].Step = func(ctx context.Context, s *Step) (Next, error) {
 			c.mu.Lock()
 			c.steps[node]++
 			c.mu.Unlock()
-			return task.Step(ctx)
+			return task.Step(ctx, s)
 		}
 	}
 	return tasks
@@ -76,9 +77,14 @@ func (c *cluster) run(d time.Duration) (steps map[string]int, total int) {
 
 func newCluster(alive ...string) *cluster { return &cluster{alive: alive, steps: map[string]int{}} }
 
+// every returns the step of a task that pauses between its steps.
+func every(pause time.Duration, step func(context.Context) error) func(context.Context, *Step) (Next, error) {
+	return func(ctx context.Context, _ *Step) (Next, error) { return Next{After: pause}, step(ctx) }
+}
+
 func everyMinute(n int, step func(context.Context) error) (tasks []Task) {
 	for id := range n {
-		tasks = append(tasks, Task{ID: catalog.ID(id), Interval: time.Minute, Step: step})
+		tasks = append(tasks, Task{ID: catalog.ID(id), Step: every(time.Minute, step)})
 	}
 	return tasks
 }
@@ -88,8 +94,8 @@ func succeed(context.Context) error { return nil }
 func TestTasksAreSharedAndMoveAwayFromADeadGateway(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
 		c := newCluster("a", "b", "c")
-		c.start(t, "a")
-		c.start(t, "b")
+		a, _ := c.start(t, "a")
+		b, _ := c.start(t, "b")
 		_, stop := c.start(t, "c")
 		c.define(everyMinute(90, succeed)...)
 		before, total := c.run(0)
@@ -100,8 +106,10 @@ func TestTasksAreSharedAndMoveAwayFromADeadGateway(t *testing.T) {
 		c.mu.Lock()
 		c.alive = c.alive[:2]
 		c.mu.Unlock()
-		if after, total := c.run(time.Minute); total != 90 || after["a"] < before["a"] || after["b"] < before["b"] {
-			t.Errorf("the second round ran %v after %v, want all 90 steps on a and b", after, before)
+		a.Reassign()
+		b.Reassign()
+		if after, total := c.run(0); total != before["c"] || after["a"] == 0 || after["b"] == 0 {
+			t.Errorf("the remaining gateways ran %v after %v, want the steps of c at once", after, before)
 		}
 	})
 }
@@ -109,12 +117,12 @@ func TestTasksAreSharedAndMoveAwayFromADeadGateway(t *testing.T) {
 func TestSecondGatewayCoversForOneThatIsStuck(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
 		c, standby := newCluster("a", "b"), "a"
-		if rankOf("a", c.alive, taskKey{"test", 0}) == 0 {
+		if rankOf("a", c.alive, Key{"test", 0}) == 0 {
 			standby = "b"
 		}
 		c.start(t, standby)
 		c.define(everyMinute(1, succeed)...)
-		if _, total := c.run(2 * standbyRounds * time.Minute); total != 2 {
+		if _, total := c.run(2 * standbyInterval); total != 2 {
 			t.Errorf("the standby ran %d steps, want 2", total)
 		}
 	})
@@ -130,12 +138,12 @@ func TestFailuresAndPanicsAreRetriedWithBackoff(t *testing.T) {
 				var repaired atomic.Bool
 				c := newCluster("a")
 				c.start(t, "a")
-				c.define(Task{Interval: time.Hour, Step: func(context.Context) error {
+				c.define(Task{Step: every(time.Hour, func(context.Context) error {
 					if repaired.Load() {
 						return nil
 					}
 					return fail()
-				}})
+				})})
 				if _, total := c.run(time.Minute); total < 8 || total > 12 {
 					t.Errorf("%d attempts in the first minute, want about 10", total)
 				}
@@ -151,12 +159,12 @@ func TestFailuresAndPanicsAreRetriedWithBackoff(t *testing.T) {
 func TestChangedTaskRestartsAndDroppedTaskStops(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
 		var running atomic.Int32
-		task := Task{Definition: "old", Interval: time.Hour, Step: func(ctx context.Context) error {
+		task := Task{Definition: "old", Step: every(time.Hour, func(ctx context.Context) error {
 			running.Add(1)
 			defer running.Add(-1)
 			<-ctx.Done()
 			return ctx.Err()
-		}}
+		})}
 		c := newCluster("a")
 		c.start(t, "a")
 		c.define(task)
@@ -166,7 +174,7 @@ func TestChangedTaskRestartsAndDroppedTaskStops(t *testing.T) {
 		if _, total := c.run(0); total != 2 || running.Load() != 1 {
 			t.Errorf("%d steps began and %d are running, want 2 and 1", total, running.Load())
 		}
-		if _, total := c.run(stepTimeout + time.Second); total != 1 {
+		if _, total := c.run(defaultTimeout + time.Second); total != 1 {
 			t.Errorf("%d steps followed one that hung, want 1", total)
 		}
 		c.define()

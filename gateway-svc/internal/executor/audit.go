@@ -97,7 +97,7 @@ func (x *execution) auditedTables(tables []plan.Table, writes bool) (names []str
 	all, _ := x.view.snap.Setting(audit.DataSetting)
 	for _, t := range tables {
 		c := x.view.snap.Collection(t.ID)
-		if c != nil && !c.IsSequence() && (c.Audit.Covers(writes) || catalog.AuditLevel(all).Covers(writes)) {
+		if c != nil && !c.IsSequence() && !x.view.internal && (c.Audit.Covers(writes) || catalog.AuditLevel(all).Covers(writes)) {
 			names = append(names, c.Kind()+" "+c.Schema+"."+c.Name)
 		}
 	}

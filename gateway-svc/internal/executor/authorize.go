@@ -40,7 +40,7 @@ func (x *execution) authorize(needs []plan.RequiredPrivilege) (wire.Principal, e
 // repeated on every execution, because plans are shared and outlive grants.
 func (x *execution) authorizePlan(p *physical.Prepared) (err error) {
 	x.plan = p
-	if x.req.Own && usesRoutines(p) {
+	if (x.req.Own || x.view.internal) && usesRoutines(p) {
 		return errOwnRoutine
 	}
 	if x.by, err = x.authorize(p.RequiredPrivileges); x.by.User == "" && p.Root != nil {

@@ -38,6 +38,9 @@ func (x *execution) changeAll(ctx context.Context, p *physical.Prepared) error {
 		}
 		return nil
 	}
+	if p.DefinesTask {
+		return x.defineTasks(ctx, all)
+	}
 	if len(p.Changes)+len(p.Sequences) > 1 && !p.Independent || setsType(p, true) || x.callsRoutinesForRows(p.Changes) {
 		return x.runInTransaction(ctx, all)
 	}
@@ -56,7 +59,15 @@ func (x *execution) applyPlanChanges(ctx context.Context, p *physical.Prepared) 
 
 // applyCatalogChanges changes the catalog and waits until this gateway sees the result. In a transaction block,
 // the changes become part of the transaction.
-func (x *execution) applyCatalogChanges(ctx context.Context, changes ...*catalog.Change) (err error) {
+func (x *execution) applyCatalogChanges(ctx context.Context, changes ...*catalog.Change) error {
+	before := x.view.snap
+	if err := x.sendCatalogChanges(ctx, changes); err != nil {
+		return err
+	}
+	return x.syncCursors(ctx, before)
+}
+
+func (x *execution) sendCatalogChanges(ctx context.Context, changes []*catalog.Change) (err error) {
 	defer func(before *catalog.Snapshot, all []*catalog.Change) {
 		if x.block == nil && err == nil {
 			x.confirmSince(ctx, before, all)

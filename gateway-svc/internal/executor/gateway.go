@@ -9,6 +9,7 @@ import (
 	"sync/atomic"
 	"time"
 
+	"nodedb.internal/gateway-svc/internal/event"
 	"nodedb.internal/gateway-svc/internal/locks"
 	"nodedb.internal/gateway-svc/internal/notify"
 	"nodedb.internal/gateway-svc/internal/physical"
@@ -101,6 +102,7 @@ type Gateway struct {
 
 	keyspaces   *keyspace.Runner
 	sessionless sessionlessRequests
+	tasks       *event.Runner // nil until UseTasks is called
 }
 
 var (
@@ -153,6 +155,8 @@ type execution struct {
 	// raised collects the statement's notifications until it ends.
 	raised *notify.Pending
 	sets   bool // the statement has had an effect that a rollback does not undo, so it must not be retried
+	// definesTasks is set while the statement may create the first background task.
+	definesTasks bool
 	statementState
 
 	// runner is nil until the statement needs a routine. output is set while it can call one.

@@ -11,6 +11,9 @@ import (
 // NamedPath returns the schemas listed in search_path, including those that do not exist. It omits
 // the schemas that the current user may not use.
 func (v *sessionView) NamedPath() []string {
+	if v.internal { // No object of a user may hide a built-in one.
+		return []string{"pg_catalog", v.tempName()}
+	}
 	path := []string{}
 	v.eachNamed(func(name string) {
 		if name == planner.TempAlias {
@@ -69,7 +72,7 @@ func (v *sessionView) schemasToSearch(qualifier string) []string {
 		return v.SearchPath()
 	case qualifier == planner.TempAlias:
 		qualifier = v.tempName()
-	case v.isOtherTempSchema(qualifier):
+	case v.isOtherTempSchema(qualifier), qualifier == catalog.EventSchema:
 		return nil
 	}
 	return []string{qualifier}
@@ -101,5 +104,5 @@ func (v *sessionView) setSearchPath(c *planner.Context) {
 	c.Implied = len(c.SearchPath) - len(v.path)
 	c.PathOf = v.searchPathOf
 	c.Temp = catalog.Schema{Name: v.tempName(), PID: v.BackendPID()}
-	c.Restricted = v.restricted
+	c.Restricted, c.Internal = v.restricted, v.internal
 }

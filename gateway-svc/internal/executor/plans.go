@@ -19,7 +19,7 @@ import (
 // planCacheKey returns the plan cache key for a statement text in this session.
 func (v *sessionView) planCacheKey(text string, types []uint32) plancache.Key {
 	k := plancache.Key{SQL: text, Draft: v.snap.Viewer(), SearchPath: v.getSetting("search_path"), Temp: v.TempSchema(), User: v.User(), Database: v.Database()}
-	k.SkippedSchemas, k.Replica = v.unusableSchemas(), v.isReplica()
+	k.SkippedSchemas, k.Replica, k.Internal = v.unusableSchemas(), v.isReplica(), v.internal
 	k.WrittenOrder, k.LookupKeys = v.joinSettings()
 	if slices.ContainsFunc(types, func(t uint32) bool { return t != 0 }) {
 		b := make([]byte, 0, 4*len(types))

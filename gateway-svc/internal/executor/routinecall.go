@@ -181,7 +181,7 @@ var stableCall = &physical.Prepared{Shape: physical.Shape{Calls: true}}
 // the caller.
 func (r *routineRunner) runAs(c *expr.Ctx, routine *catalog.Routine, mayEnd bool, body func() error) error {
 	x := r.x
-	if x.req.Own { // The statement runs as the first superuser, and other roles can attach code to its tables.
+	if x.req.Own || x.view.internal { // The statement runs as the first superuser, and other roles can attach code to its tables.
 		return dberr.New(dberr.InsufficientPrivilege, "permission denied: a statement of the server itself cannot run %s %s", routine.Kind, routine.Name)
 	}
 	// An expression of a VOLATILE routine runs no statement, so nothing has sent the rows that enclosing

@@ -3,6 +3,7 @@ package executor
 import (
 	"context"
 	"crypto/rand"
+	"strings"
 
 	"nodedb.internal/gateway-svc/internal/plpgsql/interp"
 	"nodedb.internal/gateway-svc/internal/plpgsql/syntax"
@@ -32,7 +33,7 @@ func (g *Gateway) RunAs(ctx context.Context, role string, work func(*Tx) error) 
 	if err := g.deps.Lease.Check(); err != nil {
 		return err
 	}
-	info := &rpcclient.Session{User: role}
+	info := &rpcclient.Session{User: role, Settings: backgroundSettings(g.deps.Catalog.Current().Committed().User(role))}
 	rand.Read(info.ID[:])
 	s, err := g.enterSession(ctx, info)
 	if err != nil {
@@ -47,20 +48,45 @@ func (g *Gateway) RunAs(ctx context.Context, role string, work func(*Tx) error) 
 		return dberr.New(dberr.UndefinedObject, "role \"%s\" does not exist", role)
 	}
 	err = x.containPanic(ctx, func() error {
-		return x.runEnclosing(ctx, true, 0, func() error {
-			tx := &Tx{r: x.routines()}
-			return tx.r.runAs(x.evalContext(ctx, nil), inlineBlock, false, func() error {
-				if err := work(tx); err != nil {
-					return err
-				}
-				return tx.err
-			})
-		})
+		return x.withTx(ctx, work)
 	})
 	if _, ok := dberr.As(err); ok {
 		return x.resolveTypeNames(explainCancellation(ctx, err))
 	}
 	return err
+}
+
+// backgroundSettings returns the settings of a session that the server starts for a role, which may be
+// nil. They are the role's defaults, except that the transaction can write and reads committed data.
+func backgroundSettings(role *catalog.User) map[string]string {
+	all := map[string]string{}
+	if role != nil {
+		for _, s := range role.Settings {
+			if name, val, _ := strings.Cut(s, "="); name != "client_encoding" && !isIdentity(name) {
+				all[name] = val
+			}
+		}
+	}
+	all["default_transaction_read_only"], all["default_transaction_isolation"] = "off", "read committed"
+	return all
+}
+
+// withTx calls work with the transaction of the statement. Outside a transaction block it begins a
+// transaction, which it commits if work returns nil.
+func (x *execution) withTx(ctx context.Context, work func(*Tx) error) error {
+	run := func() error {
+		tx := &Tx{r: x.routines()}
+		return tx.r.runAs(x.evalContext(ctx, nil), inlineBlock, false, func() error {
+			if err := work(tx); err != nil {
+				return err
+			}
+			return tx.err
+		})
+	}
+	if x.output != nil {
+		return run()
+	}
+	return x.runEnclosing(ctx, true, 0, run)
 }
 
 // run calls do unless the transaction has failed.
@@ -96,6 +122,20 @@ func (tx *Tx) Exec(text string, params ...value.Value) (rows [][]value.Value, co
 		rows = append(rows, res.Row(nil, i))
 	}
 	return rows, res.Count, err
+}
+
+// ExecInternal is like Exec, but runs as the first superuser and can use the schema nodedb_events. It
+// ignores the session's search path and runs no routines. The SQL must not contain text from users.
+func (tx *Tx) ExecInternal(text string, params ...value.Value) (rows [][]value.Value, count int64, err error) {
+	v := &tx.r.x.view
+	first := v.snap.RoleByID(catalog.FirstUser)
+	if first == nil {
+		return nil, 0, dberr.New(dberr.ObjectNotInPrerequisiteState, "the database has no superuser")
+	}
+	become := func(role string, internal bool) { v.as, v.internal, v.path, v.edits = role, internal, nil, v.edits+1 }
+	defer become(v.as, v.internal)
+	become(first.Name, true)
+	return tx.Exec(text, params...)
 }
 
 // Call calls a function that returns one value, or a procedure. The arguments must have the declared

@@ -54,6 +54,9 @@ type Prepared struct {
 	NoParams *dberr.Error
 	// Independent is set if each of Changes may take effect on its own, so that they need no transaction.
 	Independent bool
+	// DefinesTask is set if Changes can create or alter a background task, whose cursor must be written in
+	// the same transaction.
+	DefinesTask bool
 	// ReadOnly is set if the statement neither writes nor locks rows.
 	ReadOnly bool
 	// ReadsSessionObjects is set if the statement reads Execution.SessionObjects.

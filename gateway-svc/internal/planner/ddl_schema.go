@@ -49,6 +49,9 @@ func (b *binder) checkNewSchemaName(name string) error {
 	case name == wire.OwnSchema && (me == nil || !me.Superuser):
 		return b.errorf(-1, dberr.ReservedName, "unacceptable schema name \"%s\"", name).
 			WithDetail("The server uses this schema to store responses to HTTP requests.")
+	case name == catalog.EventSchema && !b.Internal:
+		return b.errorf(-1, dberr.ReservedName, "unacceptable schema name \"%s\"", name).
+			WithDetail("The server uses this schema to store the state of background tasks.")
 	case b.hasSchema(name):
 		return b.errorf(-1, dberr.DuplicateSchema, "schema \"%s\" already exists", name)
 	}

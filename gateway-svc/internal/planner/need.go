@@ -74,7 +74,7 @@ func (b *binder) discardNeedsAfter(n int) { b.needs = b.needs[:n] }
 // that the role does not learn what the schema contains. Names in a view are exempt because they
 // were resolved when the view was created, and so is the new table of CREATE TABLE AS.
 func (b *binder) needSchema(name string, offset int) error {
-	if b.inViews > 0 || name == "" || b.unseen != nil && b.unseen.Schema == name && offset < 0 {
+	if b.inViews > 0 || b.Internal || name == "" || b.unseen != nil && b.unseen.Schema == name && offset < 0 {
 		return nil
 	}
 	n := b.findOrAddNeed(plan.RequiredPrivilege{Privileges: catalog.UsagePrivilege, Schema: name})

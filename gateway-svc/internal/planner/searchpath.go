@@ -41,7 +41,10 @@ func (b *binder) hasSchema(name string) bool {
 	return b.systemSchema(name) || b.Snapshot.SchemaNamed(b.schemaOf(name)) != nil
 }
 
-func (b *binder) systemSchema(name string) bool { return b.Virtual != nil && b.Virtual.HasSchema(name) }
+// systemSchema reports whether statements must not change a schema or create objects in it.
+func (b *binder) systemSchema(name string) bool {
+	return b.Virtual != nil && b.Virtual.HasSchema(name) || name == catalog.EventSchema && !b.Internal
+}
 
 // isOtherSessionsTemp reports whether schema is the temporary schema of another session.
 func (b *binder) isOtherSessionsTemp(schema string) bool {

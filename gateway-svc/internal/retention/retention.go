@@ -39,7 +39,9 @@ type Enforcer struct {
 }
 
 // Source returns the background tasks that enforce the policies.
-func (e *Enforcer) Source() event.Source { return event.Source{Kind: "retention", Tasks: e.listTasks} }
+func (e *Enforcer) Source() event.Source {
+	return event.Source{Kind: "retention", Tasks: e.listTasks, NoCursors: true}
+}
 
 func (e *Enforcer) listTasks(snap *catalog.Snapshot) []event.Task {
 	var tasks []event.Task
@@ -50,8 +52,10 @@ func (e *Enforcer) listTasks(snap *catalog.Snapshot) []event.Task {
 		}
 		period := time.Duration(c.Retention.DropAfter) * time.Second
 		tasks = append(tasks, event.Task{
-			ID: id, Definition: period.String(), Interval: min(max(period/60, time.Second), time.Minute),
-			Step: func(ctx context.Context) error { return e.dropExpired(ctx, id) },
+			ID: id, Definition: period.String(),
+			Step: func(ctx context.Context, _ *event.Step) (event.Next, error) {
+				return event.Next{After: min(max(period/60, time.Second), time.Minute)}, e.dropExpired(ctx, id)
+			},
 		})
 	}
 	return tasks

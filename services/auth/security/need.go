@@ -73,8 +73,12 @@ func (r *Snapshot) OnColumn(role *Role, c *catalog.Collection, column uint32) ca
 }
 
 // MayUse reports whether a role may look up names in a schema. System schemas are open to all
-// roles, and only its own session can reach a temporary schema.
+// roles, and only its own session can reach a temporary schema. No role may use the schema of
+// background tasks.
 func (r *Snapshot) MayUse(snap *catalog.Snapshot, role *Role, schema string) bool {
+	if schema == catalog.EventSchema {
+		return false
+	}
 	s := snap.SchemaNamed(schema)
 	return s == nil || catalog.IsTemp(schema) || r.Privileges(role, s.Object(), s.Owner)&catalog.UsagePrivilege != 0
 }

@@ -24,6 +24,10 @@ type Schema struct {
 // PublicSchema is the name of the schema that exists in a new catalog.
 const PublicSchema = "public"
 
+// EventSchema is the schema in which the server stores the state of background tasks and consumers.
+// Users can neither see nor name it, and backups omit it.
+const EventSchema = "nodedb_events"
+
 const publicID ID = 2200
 
 var public = &Schema{ID: publicID, Name: PublicSchema, Owner: "pg_database_owner", Comment: "standard public schema"}
@@ -57,9 +61,9 @@ func (s *Snapshot) SchemaNamed(name string) *Schema {
 	return nil
 }
 
-// Schemas returns all schemas, sorted by name.
+// Schemas returns all schemas except EventSchema, sorted by name.
 func (s *Snapshot) Schemas() []*Schema {
-	all := slices.DeleteFunc(Schemas.unsortedValues(s), func(n *Schema) bool { return n.Dropped })
+	all := slices.DeleteFunc(Schemas.unsortedValues(s), func(n *Schema) bool { return n.Dropped || n.Name == EventSchema })
 	if s.SchemaNamed(PublicSchema) == public {
 		all = append(all, public)
 	}

@@ -76,8 +76,9 @@ func (s *Snapshot) Rewriting(schema, name string) error {
 }
 
 // Collections returns the descriptors that are in use, sorted by ID.
+// It omits the tables of EventSchema.
 func (s *Snapshot) Collections() []*Collection {
-	return slices.DeleteFunc(s.AllCollections(), func(c *Collection) bool { return c.Life != InUse })
+	return slices.DeleteFunc(s.AllCollections(), func(c *Collection) bool { return c.Life != InUse || c.Schema == EventSchema })
 }
 
 // AllCollections returns all descriptors regardless of their Life, sorted by ID.

@@ -43,6 +43,7 @@ func TestColumnsOnPostgres(t *testing.T) {
 	want["pg_catalog.nodedb_series"] = "v: relid oid, schema_name name, collection_name name, slice_seconds bigint, max_series bigint"
 	want["pg_catalog.nodedb_series_columns"] = "v: relid oid, schema_name name, collection_name name, column_name name, column_number smallint, role text, data_type text"
 	want["pg_catalog.nodedb_sessions"] = "v: pid integer, frontend text, protocol text"
+	want["pg_catalog.nodedb_tasks"] = "v: kind text, id oid, name text, owner name, state text, error text, processed_until timestamp with time zone"
 	for name, w := range want {
 		if g := got[name]; g != typesUnknown.Replace(w) {
 			t.Errorf("%s:\n got %s\nwant %s", name, g, typesUnknown.Replace(w))

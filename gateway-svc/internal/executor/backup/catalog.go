@@ -74,7 +74,7 @@ func (x *statement) backupCatalog(ctx context.Context) error {
 	for _, r := range records {
 		switch v := r.Value.(type) {
 		case *catalog.Collection:
-			if r.Kind == catalog.Collections.Name() && v.Life == catalog.InUse && !catalog.IsTemp(v.Schema) {
+			if r.Kind == catalog.Collections.Name() && v.Life == catalog.InUse && isBackedUp(v.Schema) {
 				o := backup.Object{Collection: withoutPendingChanges(v)}
 				if at := standing[v.ID]; at.Stamp != 0 {
 					o.Position = &backup.SequencePosition{Last: at.Last, Called: at.Called}
@@ -82,7 +82,7 @@ func (x *statement) backupCatalog(ctx context.Context) error {
 				objects = append(objects, o)
 			}
 		case *catalog.Schema:
-			if !catalog.IsTemp(v.Name) {
+			if isBackedUp(v.Name) {
 				objects = append(objects, backup.Object{Record: &r})
 			}
 		case *catalog.Type:
@@ -123,19 +123,22 @@ func (x *statement) backupCatalog(ctx context.Context) error {
 	return nil
 }
 
+// isBackedUp reports whether backups contain a schema and its collections.
+func isBackedUp(schema string) bool { return !catalog.IsTemp(schema) && schema != catalog.EventSchema }
+
 // affectsBackup reports whether a catalog change affects a backup. Changes to temporary tables do not.
 // Neither do changes to a collection whose rows are not read at the timestamp, which may gain
 // columns at any time.
 func (x *statement) affectsBackup(r catalog.Record) bool {
 	switch r.Kind {
 	case catalog.Schemas.Name():
-		return !catalog.IsTemp(r.Key)
+		return isBackedUp(r.Key)
 	case catalog.Previous.Name():
 		return false
 	case catalog.Collections.Name():
 		c, _ := r.Value.(*catalog.Collection)
 		c = cmp.Or(c, catalog.Collections.Get(x.session.Snapshot(), r.Key))
-		return !catalog.IsTemp(c.Schema) && !backup.GrowsDuringBackup(c)
+		return isBackedUp(c.Schema) && !backup.GrowsDuringBackup(c)
 	}
 	return !r.Places()
 }

@@ -30,12 +30,12 @@ func withNames(snap *catalog.Snapshot, objects []backup.Object) []backup.Object 
 			if r := snap.Routine(v.Object.ID); r != nil && catalog.IsTemp(r.Schema) {
 				continue
 			}
-			if o.On == nil && keepsID(v.Object.Kind) || o.On != nil && !catalog.IsTemp(o.On.Schema) {
+			if o.On == nil && keepsID(v.Object.Kind) || o.On != nil && isBackedUp(o.On.Schema) {
 				acls = append(acls, o)
 			}
 		case *catalog.DefaultACL:
 			o.On = names[catalog.Object{Kind: catalog.SchemaObject, ID: v.Schema}]
-			if v.Schema == 0 || o.On != nil && !catalog.IsTemp(o.On.Schema) {
+			if v.Schema == 0 || o.On != nil && isBackedUp(o.On.Schema) {
 				acls = append(acls, o)
 			}
 		default:
