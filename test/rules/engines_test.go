@@ -25,6 +25,7 @@ var knowEngines = []string{
 	"services/schema/plan/topic.go",
 	"services/schema/catalog/seriesrules.go",
 	"services/schema/catalog/retention.go",
+	"services/schema/catalog/topic.go",
 	storageEngines,
 	gatewayEngines,
 	// The rules of keyspace descriptors, and the Redis protocol, which serves only keyspaces.

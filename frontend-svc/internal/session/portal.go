@@ -29,6 +29,7 @@ type Portal struct {
 	ran             bool // the statement has run to completion
 	failureReported bool // the client has received its error, so it cannot run again
 	since           uint64
+	receiptChanges  uint64 // the value of Session.receiptChanges when the statement began
 	number          uint64 // sequence number within the session
 	kept            bool   // a WITH HOLD cursor whose transaction has committed
 	binary          bool   // a cursor whose rows are sent in binary
@@ -245,7 +246,7 @@ func lastPart(tag string, rows int64) string {
 
 // startPortal starts the statement of a portal in a new goroutine.
 func (s *Session) startPortal(ctx context.Context, p *Portal, limit int, whole bool, req *rpcclient.GatewayRequest) {
-	p.since = s.results
+	p.since, p.receiptChanges = s.results, s.receiptChanges
 	s.streams++
 	p.stream = startStream(ctx, limit, s.limits.Counts, whole, func(ctx context.Context, sink rpcclient.Sink) (*rpcclient.Result, error) {
 		res, err := s.gw.Execute(ctx, req, sink)
@@ -299,6 +300,8 @@ func (s *Session) endStream(ctx context.Context, p *Portal, out Output) (*rpccli
 		if err := s.applyResult(res, out); err != nil {
 			return nil, err
 		}
+	} else if s.receiptChanges == p.receiptChanges {
+		s.adoptReceipt(res)
 	}
 	if res.Err != nil {
 		p.failureReported = true

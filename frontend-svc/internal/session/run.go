@@ -437,7 +437,9 @@ func (s *Session) timeoutError(ctx context.Context, err error) error {
 // looks only at the first words. If it misses a statement, the gateway still ends the transaction.
 func endsTransaction(sql string) bool {
 	switch w, _ := sqlword.Next(sql); w {
-	case "commit", "end", "abort":
+	case "commit":
+		return !sqlword.CommitsOffsets(sql)
+	case "end", "abort":
 		return true
 	case "rollback":
 		_, to := rollbackTo(sql)

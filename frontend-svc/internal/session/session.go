@@ -137,6 +137,8 @@ type Session struct {
 	atomic   bool // statements may not end the open transaction
 	errored  bool // a statement failed since the last Sync
 	results  uint64
+	// receiptChanges counts the calls of setReceipt, so that a portal can tell whether its receipt is outdated.
+	receiptChanges uint64
 	// unseen is the error that aborted the open transaction, if it came from a portal that was
 	// closed before the client had fetched up to the error.
 	unseen error
@@ -236,6 +238,7 @@ var (
 // Sync roll back an implicit block.
 func (s *Session) Fail() {
 	s.errored = true
+	s.setReceipt("")
 	if s.status == rpcclient.Open && !s.info.Failed {
 		info := *s.info
 		info.Failed = true
@@ -298,6 +301,7 @@ func (s *Session) endImplicitBlock(ctx context.Context, commit bool, out Output)
 // resetLostBlock resets the session's state after its open transaction block has been lost.
 func (s *Session) resetLostBlock() {
 	s.implicit, s.status, s.unseen = false, rpcclient.Idle, nil
+	s.setReceipt("")
 	s.clearFailed()
 	s.undoChanges()
 	s.noteBlock()
@@ -327,6 +331,7 @@ func (s *Session) applyResult(res *rpcclient.Result, out Output) error {
 		info.SequenceValues = res.SequenceValues
 		s.info = &info
 	}
+	s.adoptReceipt(res)
 	if len(res.Settings) > 0 || len(res.Unset) > 0 {
 		s.applySettings(res.Settings, res.Unset)
 	}

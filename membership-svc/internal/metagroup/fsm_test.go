@@ -200,6 +200,7 @@ func TestEveryKindIsKept(t *testing.T) {
 		catalog.ChangeLogs.Put(&catalog.ChangeLog{ID: 16396, Table: 16384, Markers: []catalog.Marker{{Kind: catalog.StartMarker}}, Layouts: []*catalog.Collection{collection(0, 0)}}),
 		catalog.Streams.Put(&catalog.Stream{ID: 16395, Name: "s", Tables: []catalog.StreamTable{{Table: 16384}}}),
 		catalog.Collections.Put(collection(16384, 2)),
+		catalog.Groups.Put(&catalog.Group{ID: 16397, Name: "g", Source: 16384, Partitions: 1}),
 		catalog.DefaultACLs.Put(&catalog.DefaultACL{Role: 10, Kind: catalog.TableObject}),
 		catalog.Denials.Put(&catalog.Denial{Denied: catalog.Denied{APIKey: "ci"}, By: "nodedb"}),
 		catalog.Drafts.Put(&catalog.Draft{ID: catalog.DraftID{1}, Savepoints: []int{2}}),

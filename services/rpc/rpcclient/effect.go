@@ -16,13 +16,15 @@ func guessEffect(req *GatewayRequest) wire.Effect {
 		switch sqlword.First(req.SQL) {
 		case "select", "values", "table", "show", "describe":
 			reads = true
-		case "insert", "update", "delete", "upsert", "merge", "with":
+		case "insert", "update", "delete", "upsert", "merge", "with", "publish":
 			writes = true
 		case "copy", "declare", "fetch", "move", "close", "savepoint", "release", "explain",
 			"lock", "listen", "unlisten", "notify", "create", "alter", "drop", "truncate", "comment", "refresh":
 			stays = true
 		case "begin", "start", "set", "reset", "prepare", "deallocate":
 			sessionOnly = true
+		case "commit":
+			stays = sqlword.CommitsOffsets(req.SQL)
 		case "rollback", "abort":
 			sessionOnly = req.Session.Block == NoBlock
 		}

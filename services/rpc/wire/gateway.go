@@ -37,6 +37,9 @@ type Session struct {
 	// SequenceValues holds the session's currval() for each sequence. The last element is also
 	// lastval().
 	SequenceValues []SequenceValue
+	// Receipt describes the events that the session's client has received from consumer groups and not
+	// yet committed. Only gateways interpret it.
+	Receipt string
 }
 
 // SequenceValue is the last value that a session allocated from a sequence.
@@ -210,6 +213,10 @@ type Result struct {
 	// even if the statement failed.
 	SequencesChanged bool
 	SequenceValues   []SequenceValue
+	// ReceiptChanged is set if Receipt replaces the session's receipt. The frontend adopts it only when
+	// the client has fetched the statement's last row.
+	ReceiptChanged bool
+	Receipt        string
 	// Statements is set if the text holds several statements. Nothing was run in that case.
 	Statements []StatementSpan
 	// CopyIn is set if the statement is COPY FROM STDIN and is waiting for CopyData.

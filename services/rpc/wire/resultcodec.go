@@ -76,6 +76,8 @@ type resultForm struct {
 	Locks               []byte
 	Unexpected          bool
 	Progress            []byte
+	ReceiptChanged      bool
+	Receipt             string
 }
 
 // Append appends the result's encoding. encodeErr appends the form of Result.Err:
@@ -90,7 +92,7 @@ func (r *Result) Append(dst []byte, encodeErr func([]byte, error) []byte) []byte
 		}),
 		Session:       packList(r.Session, func(dst []byte, a SessionAction) []byte { return appendBytes(dst, appendAction(nil, &a)) }),
 		NeedsPrepared: r.NeedsPrepared, Catalog: r.Catalog, NeedsSessionObjects: r.NeedsSessionObjects, SequencesChanged: r.SequencesChanged, SequenceValues: packDrawn(r.SequenceValues),
-		Locks: PackLockRequests(r.Locks), Unexpected: r.Unexpected, Progress: packProgress(r.Progress),
+		Locks: PackLockRequests(r.Locks), Unexpected: r.Unexpected, Progress: packProgress(r.Progress), ReceiptChanged: r.ReceiptChanged, Receipt: r.Receipt,
 	}
 	if r.Err != nil {
 		f.Err = encodeErr(nil, r.Err)
@@ -112,7 +114,7 @@ func DecodeResult(b []byte, decodeErr func([]byte) error) (*Result, error) {
 		Tag: w.Tag, Empty: w.Empty, TxnStatus: TxnStatus(w.TxnStatus), ImplicitOpen: w.ImplicitOpen,
 		Settings: f.unpackSettings(w.Settings), Unset: f.unpackStrings(w.Unset), Changes: f.unpackSettingChanges(w.Changes), NeedsPrepared: w.NeedsPrepared, Catalog: w.Catalog,
 		NeedsSessionObjects: w.NeedsSessionObjects, SequencesChanged: w.SequencesChanged, SequenceValues: f.unpackSequenceValues(w.SequenceValues), Locks: f.unpackLockRequests(w.Locks), Unexpected: w.Unexpected,
-		Progress: f.unpackProgress(w.Progress),
+		Progress: f.unpackProgress(w.Progress), ReceiptChanged: w.ReceiptChanged, Receipt: w.Receipt,
 	}
 	notices, err := unpackForms(w.Notices, decodeNotice)
 	r.Notices = keepFirstError(&f, notices, err)

@@ -19,6 +19,7 @@ type sessionForm struct {
 	Generation     uint64
 	SequenceValues []byte
 	UserID         uint32
+	Receipt        string
 }
 
 func packSession(s *Session) []byte {
@@ -28,7 +29,7 @@ func packSession(s *Session) []byte {
 	return marshal(nil, &sessionForm{
 		ID: packID(s.ID), User: s.User, Database: s.Database, PID: s.PID, RemoteAddr: s.RemoteAddr,
 		Settings: packSettings(s.Settings), Failed: s.Failed, Block: uint8(s.Block), Changes: packChanges(s.Changes),
-		Generation: s.Generation, SequenceValues: packDrawn(s.SequenceValues), UserID: s.UserID,
+		Generation: s.Generation, SequenceValues: packDrawn(s.SequenceValues), UserID: s.UserID, Receipt: s.Receipt,
 	})
 }
 
@@ -46,7 +47,7 @@ func (f *fields) unpackSession(p []byte) *Session {
 	return &Session{
 		ID: f.unpackID(w.ID), User: w.User, Database: w.Database, PID: w.PID, RemoteAddr: w.RemoteAddr,
 		Settings: f.unpackSettings(w.Settings), Failed: w.Failed, Block: TxnBlock(w.Block), Changes: f.unpackSettingChanges(w.Changes),
-		Generation: w.Generation, SequenceValues: f.unpackSequenceValues(w.SequenceValues), UserID: w.UserID,
+		Generation: w.Generation, SequenceValues: f.unpackSequenceValues(w.SequenceValues), UserID: w.UserID, Receipt: w.Receipt,
 	}
 }
 

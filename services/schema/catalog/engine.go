@@ -64,6 +64,7 @@ var engines = [...]engineRow{
 	{engine: KeyValue, traits: KeyOrder | Statistics, word: "key_value", noun: "key-value", mark: "nodedb_key_value", rules: keyValueRules},
 	{engine: Keyspace, traits: RowLocks | Lookups, word: "keyspace", noun: "keyspace", mark: "nodedb_keyspace", rules: keyspaceRules},
 	{engine: TimeSeries, traits: Scans | Statistics | Widens, word: "timeseries", noun: "time-series", mark: "nodedb_timeseries", rules: seriesRules},
+	{engine: Topic, traits: Versions, word: "topic", noun: "topic", rules: topicRules},
 }
 
 // noEngine is the entry for any Engine that is not in engines.

@@ -86,7 +86,7 @@ func (c *Collection) CheckRetention(p *RetentionPolicy) error {
 
 // RequireRetentionSupport returns an error unless the collection's engine has retention policies.
 func (c *Collection) RequireRetentionSupport() error {
-	if c.Engine == TimeSeries {
+	if c.Engine == TimeSeries || c.IsTopic() {
 		return nil
 	}
 	return dberr.New(dberr.FeatureNotSupported, "retention policies are not supported on %s \"%s\"", c.Kind(), c.Name).

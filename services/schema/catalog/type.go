@@ -71,7 +71,7 @@ func (t *Type) Relation() ID {
 
 // RowTypeID is the OID of the type of the collection's rows, 0 if there is none.
 func (c *Collection) RowTypeID() ID {
-	if c == nil || c.IsSequence() || c.IsGraph() || c.ID >= MaxTyped {
+	if c == nil || c.IsSequence() || c.IsTopic() || c.IsGraph() || c.ID >= MaxTyped {
 		return 0
 	}
 	return firstRowType + 2*c.ID

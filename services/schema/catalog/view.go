@@ -56,6 +56,8 @@ func (c *Collection) Kind() string {
 	switch {
 	case c.IsSequence():
 		return "sequence"
+	case c.IsTopic():
+		return "topic"
 	case c.IsGraph():
 		return "property graph"
 	case c.IsAlert():

@@ -81,7 +81,18 @@ func First(sql string) string {
 // Commits reports whether a statement is COMMIT or END.
 func Commits(sql string) bool {
 	w, _ := Next(sql)
-	return w == "commit" || w == "end"
+	return w == "commit" && !CommitsOffsets(sql) || w == "end"
+}
+
+// CommitsOffsets reports whether a statement is COMMIT OFFSET or COMMIT OFFSETS. These write within a
+// transaction and do not end it.
+func CommitsOffsets(sql string) bool {
+	w, rest := Next(sql)
+	if w != "commit" {
+		return false
+	}
+	w, _ = Next(rest)
+	return w == "offset" || w == "offsets"
 }
 
 // Chains reports whether a COMMIT or ROLLBACK has AND CHAIN, which starts a new transaction block.

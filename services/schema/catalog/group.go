@@ -1,0 +1,71 @@
+package catalog
+
+import (
+	"slices"
+	"time"
+)
+
+// Groups holds the consumer groups.
+var Groups = defineKind(Kind[Group]{
+	name: "consumer", key: func(g *Group) string { return g.ID.Key() }, id: func(g *Group) ID { return g.ID },
+	header: (*Group).header, references: (*Group).walkReferences,
+})
+
+// MaxPartitions limits the partitions of a consumer group.
+const MaxPartitions = 64
+
+// Group defines a consumer group. Its offsets are not part of the catalog. They are rows, so that a
+// consumer can commit them together with its own writes.
+type Group struct {
+	ID      ID     `json:"id"`
+	Version uint32 `json:"version"` // incremented by every change
+	// Name is unique among the groups of one source.
+	Name  string `json:"name"`
+	Owner string `json:"owner"`
+	// Source is the change stream or the topic that the group reads.
+	Source     ID  `json:"source"`
+	Partitions int `json:"partitions"`
+	// Lease is how long a read reserves its partitions.
+	Lease time.Duration `json:"lease"`
+	// Start says where the offsets were put when the group was created or last reset. Positions has
+	// one element per partition if Start is StartAtPositions.
+	Start     GroupStart `json:"start"`
+	Positions []string   `json:"positions,omitempty"`
+	// Resets counts how often the group was reset. A receipt from before a reset is invalid.
+	Resets uint32 `json:"resets,omitempty"`
+}
+
+// GroupStart says where a consumer group begins to read.
+type GroupStart string
+
+const (
+	StartAtEarliest   GroupStart = "earliest"  // at the oldest event that is retained
+	StartAtLatest     GroupStart = "latest"    // after the events that are already committed
+	StartWithSnapshot GroupStart = "snapshot"  // with the current rows of the stream's tables
+	StartAtPositions  GroupStart = "positions" // after Group.Positions
+	StartLost         GroupStart = "lost"      // nowhere, because a backup did not contain the events
+)
+
+func (g *Group) header() header {
+	return header{id: g.ID, typ: "consumer group", name: g.Name, owner: &g.Owner, version: &g.Version}
+}
+
+func (g *Group) walkReferences(w walker) { w.reportEntity(&g.Source, AutoDependency, "source") }
+
+// Group returns the consumer group with an ID, or nil if there is none.
+func (s *Snapshot) Group(id ID) *Group { return Groups.Get(s, id.Key()) }
+
+// GroupsOf returns the consumer groups of a stream or a topic.
+func (s *Snapshot) GroupsOf(source ID) []*Group {
+	return slices.DeleteFunc(Groups.All(s), func(g *Group) bool { return g.Source != source })
+}
+
+// GroupNamed returns a consumer group of a stream or a topic, or nil if there is none.
+func (s *Snapshot) GroupNamed(source ID, name string) *Group {
+	for _, g := range Groups.unsortedValues(s) {
+		if g.Source == source && g.Name == name {
+			return g
+		}
+	}
+	return nil
+}
