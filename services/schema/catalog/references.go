@@ -32,6 +32,11 @@ func (c *Collection) walkReferences(w walker) {
 		}
 	}
 	w.reportQuery(c.View, WholeDependency)
+	if c.IsStreamingView() {
+		for _, table := range c.View.Tables() {
+			w.reportCapture(table)
+		}
+	}
 	for i := range c.Policies {
 		p := &c.Policies[i]
 		policy := w.forPart("policy", p.Name)

@@ -29,6 +29,30 @@ type View struct {
 	Graph *Graph `json:"graph,omitempty"`
 	// Alert is set for an alert.
 	Alert *Alert `json:"alert,omitempty"`
+	// Streaming is set for a materialized view that is maintained as its tables change.
+	Streaming *Streaming `json:"streaming,omitempty"`
+}
+
+// Streaming holds the properties of a streaming materialized view.
+type Streaming struct {
+	// FrozenBefore is set in a backup of a continuous aggregate, and in the aggregate that is restored
+	// from it. The buckets that end at or before this SQL timestamp keep their rows, because retention may
+	// have dropped the rows that they were computed from.
+	FrozenBefore *int64 `json:"frozen_before,omitempty"`
+}
+
+// IsStreamingView reports whether the collection is a streaming materialized view.
+func (c *Collection) IsStreamingView() bool { return c.View != nil && c.View.Streaming != nil }
+
+// Tables returns the IDs of the collections in the query's FROM clauses. A collection that is named
+// twice appears twice.
+func (v *View) Tables() (ids []ID) {
+	for _, s := range v.Sources {
+		if s.Alias != "" {
+			ids = append(ids, s.ID)
+		}
+	}
+	return ids
 }
 
 // ViewSource is one reference to a collection in a view's query.
