@@ -129,6 +129,7 @@ func (o *Objects) triggerDefinition(oid uint32, pretty bool) (string, bool) {
 	if t.When != nil {
 		add(true, "WHEN ("+o.triggerCondition(t.Table, t.Trigger, pretty)+")")
 	}
+	add(t.Async != nil, "WITH (execution = async)")
 	return strings.Join(append(words, o.triggerAction(t.Trigger)), " "), true
 }
 

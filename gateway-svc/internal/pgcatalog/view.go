@@ -31,6 +31,9 @@ func viewClass(r cols, c *catalog.Collection) {
 	if c.IsGraph() {
 		r["relkind"], r["relhasrules"] = "g", false
 	}
+	if c.IsAlert() { // pg_dump skips a kind that it does not know.
+		r["relkind"], r["relhasrules"] = "a", false
+	}
 	if len(c.View.Options) > 0 {
 		r["reloptions"] = c.View.Options
 	}
@@ -180,7 +183,7 @@ func generateRules(m *rowGenerator) error {
 
 // ruleDependencies emits the rows of pg_depend by which pg_dump orders views.
 func (m *rowGenerator) ruleDependencies(c *catalog.Collection) (err error) {
-	if c.View == nil || c.IsGraph() {
+	if c.View == nil || c.IsGraph() || c.IsAlert() {
 		return nil
 	}
 	on := func(class int, id catalog.ID, column uint32, kind string) {

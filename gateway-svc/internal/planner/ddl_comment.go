@@ -18,7 +18,7 @@ func (b *binder) planComment(p *physical.Prepared, q *ast.Comment) error {
 		k.Text = ""
 	}
 	switch q.Type {
-	case "TABLE", "COLLECTION", "COLUMN", "SEQUENCE", "VIEW", "MATERIALIZED VIEW", ast.PropertyGraph:
+	case "TABLE", "COLLECTION", "COLUMN", "SEQUENCE", "VIEW", "MATERIALIZED VIEW", ast.PropertyGraph, ast.Alert:
 		c, err := b.findObject(&q.Name)
 		if err == nil {
 			err = b.checkMayComment(c, q.Type)

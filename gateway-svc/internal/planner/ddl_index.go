@@ -219,7 +219,7 @@ func (b *binder) planDrop(p *physical.Prepared, q *ast.Drop) error {
 	p.Command = "DROP " + string(q.Type)
 	p.Changes = []*catalog.Change{}
 	switch q.Type {
-	case "TABLE", "COLLECTION", "TIMESERIES", "SEQUENCE", "VIEW", "MATERIALIZED VIEW", ast.PropertyGraph:
+	case "TABLE", "COLLECTION", "TIMESERIES", "SEQUENCE", "VIEW", "MATERIALIZED VIEW", ast.PropertyGraph, ast.Alert:
 		return b.dropTables(p, q)
 	case "INDEX":
 		return b.dropIndexes(p, q)
@@ -267,7 +267,7 @@ func (b *binder) dropTables(p *physical.Prepared, q *ast.Drop) error {
 		}
 		b.addDependency(c)
 		if wrong := checkKind(c, q.Type); wrong != nil {
-			return wrong.WithHint("Use DROP %s to remove a %s.", strings.ToUpper(c.Kind()), c.Kind())
+			return wrong.WithHint("Use DROP %s to remove %s.", strings.ToUpper(c.Kind()), withArticle(c.Kind()))
 		}
 		if err := b.authorizer().MayDrop(c.Owner, c.Schema, c.Kind(), c.Name); err != nil {
 			return err

@@ -13,7 +13,7 @@ import (
 func (b *binder) planRename(p *physical.Prepared, q *ast.Rename) error {
 	p.Command = "ALTER " + string(q.Type)
 	switch q.Type {
-	case "TABLE", "COLLECTION", "TIMESERIES", "COLUMN", "SEQUENCE", "VIEW", "MATERIALIZED VIEW", ast.PropertyGraph:
+	case "TABLE", "COLLECTION", "TIMESERIES", "COLUMN", "SEQUENCE", "VIEW", "MATERIALIZED VIEW", ast.PropertyGraph, ast.Alert:
 	case "INDEX":
 		return b.renameIndex(p, q)
 	case "ROLE":

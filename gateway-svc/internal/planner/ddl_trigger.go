@@ -28,6 +28,11 @@ func (b *binder) planCreateTrigger(p *physical.Prepared, q *ast.CreateTrigger) e
 	if err != nil {
 		return err
 	}
+	if t.Async != nil { // It runs as the owner, and turns on change capture.
+		if err := b.authorizer().Owns(c); err != nil {
+			return err
+		}
+	}
 	if q.When != nil {
 		if err := b.defineWhen(c, t, q.When); err != nil {
 			return err
@@ -42,8 +47,11 @@ func (b *binder) planCreateTrigger(p *physical.Prepared, q *ast.CreateTrigger) e
 		return triggerExists(c, t.Name)
 	case old.Constraint:
 		return dberr.New(dberr.DuplicateObject, "trigger \"%s\" for relation \"%s\" is a constraint trigger", t.Name, c.Name)
+	case (old.Async == nil) != (t.Async == nil):
+		return dberr.New(dberr.InvalidObjectDefinition, "cannot change the execution of trigger \"%s\"", t.Name).
+			WithHint("Drop the trigger and create it again. An asynchronous trigger then skips the changes that it has not processed.")
 	default:
-		t.ID, t.Comment = old.ID, old.Comment
+		t.ID, t.Comment, t.Async = old.ID, old.Comment, old.Async
 	}
 	b.addAlterActions(p, c, []catalog.Action{{PutTrigger: t}})
 	return nil
@@ -144,6 +152,23 @@ func (b *binder) planRenameTrigger(p *physical.Prepared, q *ast.RenameTrigger) e
 		return triggerExists(c, q.To)
 	}
 	b.addAlterActions(p, c, []catalog.Action{{AlterTrigger: &catalog.AlterTrigger{ID: t.ID, Name: q.To}}})
+	return nil
+}
+
+// planRestartTrigger plans ALTER TRIGGER ... RESTART, which makes an asynchronous trigger skip all
+// earlier changes.
+func (b *binder) planRestartTrigger(p *physical.Prepared, q *ast.RestartTrigger) error {
+	p.Command = "ALTER TRIGGER"
+	c, t, err := b.findOwnedTrigger(&q.Table, q.Name)
+	if err != nil {
+		return err
+	}
+	if t.Async == nil {
+		return dberr.New(dberr.WrongObjectType, "trigger \"%s\" for table \"%s\" is not asynchronous", t.Name, c.Name)
+	}
+	restarted := *t
+	restarted.Async = &catalog.AsyncTrigger{}
+	b.addAlterActions(p, c, []catalog.Action{{PutTrigger: &restarted}})
 	return nil
 }
 

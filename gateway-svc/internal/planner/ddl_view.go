@@ -216,7 +216,7 @@ func wrongKindError(c *catalog.Collection, format string) error {
 
 // isView reports whether objects of the type are stored as a catalog.View.
 func isView(t ast.ObjectType) bool {
-	return t == "VIEW" || t == "MATERIALIZED VIEW" || t == ast.PropertyGraph
+	return t == "VIEW" || t == "MATERIALIZED VIEW" || t == ast.PropertyGraph || t == ast.Alert
 }
 
 // checkKind returns an error unless a collection is of the object type that the statement names.
@@ -231,7 +231,15 @@ func checkKind(c *catalog.Collection, t ast.ObjectType) *dberr.Error {
 	if strings.EqualFold(c.Kind(), string(t)) {
 		return nil
 	}
-	return dberr.New(dberr.WrongObjectType, "\"%s\" is not a %s", c.Name, lowerWords(string(t)))
+	return dberr.New(dberr.WrongObjectType, "\"%s\" is not %s", c.Name, withArticle(lowerWords(string(t))))
+}
+
+// withArticle returns the word for a kind of relation after its indefinite article.
+func withArticle(kind string) string {
+	if kind == "alert" {
+		return "an " + kind
+	}
+	return "a " + kind
 }
 
 // dropViewsOf drops the views and routines that depend on a column.

@@ -71,6 +71,9 @@ func (p *parser) parseAlter() ast.Stmt {
 		if p.acceptRetentionPolicy() {
 			return p.alterRetentionPolicy(at)
 		}
+		if p.acceptWord("alert") {
+			return p.alterAlert(at)
+		}
 		if p.acceptWord("timeseries") {
 			return p.alterRelation(at, "TIMESERIES")
 		}

@@ -178,6 +178,9 @@ func (p *parser) createNodeDBObject(at ast.At) ast.Stmt {
 	if s := p.createLogin(at); s != nil {
 		return s
 	}
+	if p.acceptWord("alert") {
+		return p.createAlert(at)
+	}
 	if p.acceptRetentionPolicy() {
 		return p.createRetentionPolicy(at)
 	}
@@ -192,7 +195,7 @@ func (p *parser) createNodeDBObject(at ast.At) ast.Stmt {
 		return p.createTable(at, ast.Permanent, true)
 	case "timeseries":
 		return p.createTimeSeries(at)
-	case "topic", "schedule", "alert":
+	case "topic", "schedule":
 		return p.unsupportedBody(at, "CREATE "+joinUpper(t.str))
 	}
 	for _, pair := range [...][2]string{{"vector", "index"}, {"search", "index"}, {"change", "stream"},

@@ -50,6 +50,10 @@ func (p *parser) parseDrop() ast.Stmt {
 			s.Type = ast.PropertyGraph
 			break
 		}
+		if p.acceptWord("alert") {
+			s.Type = ast.Alert
+			break
+		}
 		if p.acceptWord("timeseries") {
 			s.Type = "TIMESERIES"
 			break
@@ -77,7 +81,7 @@ func (p *parser) dropNodeDBObject(at ast.At) ast.Stmt {
 	t := p.tok()
 	if !t.quoted && p.k.isLabel() {
 		switch t.str {
-		case "topic", "schedule", "alert":
+		case "topic", "schedule":
 			return p.skipUnsupported(at, "DROP "+joinUpper(t.str))
 		case "vector", "search", "change", "consumer":
 			if p.peek(1).isLabel() {
@@ -133,6 +137,8 @@ func (p *parser) parseComment() ast.Stmt {
 		switch {
 		case p.acceptPropertyGraph():
 			s.Type = ast.PropertyGraph
+		case p.acceptWord("alert"):
+			s.Type = ast.Alert
 		case p.acceptCollection():
 			s.Type = "COLLECTION"
 		default:

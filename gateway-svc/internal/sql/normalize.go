@@ -14,6 +14,7 @@ const maxNormalizedTokens = 4096
 func eachNormalizedToken(text string, f func(t token)) {
 	l := lexer{text: text}
 	var before kind
+	var inWebhook, afterSecret bool
 	for range maxNormalizedTokens {
 		var t token
 		l.next(&t)
@@ -28,9 +29,13 @@ func eachNormalizedToken(text string, f func(t token)) {
 		case tInt, tNumeric, tBit, tHex:
 			t.kind = tString
 		case tIdent:
-			if before == kwPassword { // a password in double quotes or without quotes
+			if before == kwPassword || afterSecret && before == '=' { // a secret in double quotes or without quotes
 				t.kind = tString
 			}
+			inWebhook = inWebhook || strings.HasPrefix(t.str, "webhook")
+		}
+		if t.kind != '=' {
+			afterSecret = inWebhook && t.kind == tIdent && (strings.HasSuffix(t.str, "secret") || t.str == "webhook_url")
 		}
 		f(t)
 		before = t.kind
@@ -88,9 +93,10 @@ func Normalize(text string, limit int) string {
 }
 
 // Redact returns the first limit bytes of a text in a form that other users may see. It normalizes
-// a text that may contain a password or an API key.
+// a text that may contain a password, an API key, or the URL or secret of a webhook.
 func Redact(text string, limit int) string {
-	if text = truncateUTF8(text, limit); strings.Contains(strings.ToLower(text), "password") || strings.Contains(text, "ndb_") {
+	text = truncateUTF8(text, limit)
+	if lower := strings.ToLower(text); strings.Contains(lower, "password") || strings.Contains(lower, "webhook") || strings.Contains(text, "ndb_") {
 		return Normalize(text, limit)
 	}
 	return text

@@ -415,7 +415,7 @@ func (p *parser) callTail(x ast.Expr) ast.Expr {
 		f.Filter = p.parseExpr()
 		p.expect(')')
 	}
-	if p.k == kwOver {
+	if p.k == kwOver && p.peek(1) != tString && (p.peek(1) != kwInterval || p.peek(2) != tString) { // OVER 'interval' belongs to an alert.
 		p.next()
 		if p.k == '(' {
 			f.Over = p.parseWindow()

@@ -36,6 +36,9 @@ func (p *parser) createTrigger(at ast.At, replace bool) ast.Stmt {
 		s.When = p.parseExpr()
 		p.expect(')')
 	}
+	if p.accept(kwWith) {
+		s.With = p.relOptions()
+	}
 	if p.k == kwAs {
 		return p.unsupportedBody(at, "CREATE TRIGGER with a body instead of a function")
 	}
@@ -122,6 +125,9 @@ func (p *parser) alterTrigger(at ast.At) ast.Stmt {
 	s := &ast.RenameTrigger{At: at}
 	if s.Name, s.Table = p.policyName(); p.k == kwDepends || p.k == kwNo {
 		return p.skipUnsupported(at, "ALTER TRIGGER ... DEPENDS ON EXTENSION")
+	}
+	if p.accept(kwRestart) {
+		return &ast.RestartTrigger{At: at, Name: s.Name, Table: s.Table}
 	}
 	p.expect(kwRename)
 	p.expect(kwTo)

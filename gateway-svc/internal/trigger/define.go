@@ -40,7 +40,7 @@ func Define(c *catalog.Collection, q *ast.CreateTrigger) (*catalog.Trigger, erro
 			t.UpdateOf = append(t.UpdateOf, col.ID)
 		}
 	}
-	return t, nil
+	return t, defineExecution(c, t, q.With)
 }
 
 func unsupportedError(message string) *dberr.Error {

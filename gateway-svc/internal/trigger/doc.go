@@ -13,6 +13,9 @@
 //
 // Fold replaces simple BEFORE ROW triggers by expressions, so that they need not be fired at all.
 //
+// No statement fires an asynchronous trigger. Package event/asynctrigger reads the committed changes
+// later, and passes each to FireCommitted.
+//
 // The package does not interpret functions. It calls PL/pgSQL through fn.Routines, and implements
 // only the built-in trigger functions itself. A Queue is not safe for concurrent use.
 package trigger

@@ -11,12 +11,12 @@ import (
 	"nodedb.internal/services/sql/value"
 )
 
-// Select returns the triggers of c that an event fires, in the order of their names. assigned lists
+// Select returns the synchronous triggers of c that an event fires, in the order of their names. assigned lists
 // the columns that an UPDATE sets. replica is true if session_replication_role is replica.
 func Select(c *catalog.Collection, event catalog.TriggerEvents, assigned []uint32, replica bool) (selected []*catalog.Trigger) {
 	for i := range c.Triggers {
 		t := &c.Triggers[i]
-		if t.Events&event == 0 || !t.Mode.Fires(replica) {
+		if t.Events&event == 0 || !t.Mode.Fires(replica) || t.Async != nil {
 			continue
 		}
 		isAssigned := func(id uint32) bool { return slices.Contains(assigned, id) }

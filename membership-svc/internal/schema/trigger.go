@@ -49,7 +49,7 @@ func errTriggerGone(n *catalog.Collection) error {
 
 // defineTrigger validates a trigger of collection n, and assigns its IDs if the trigger is new.
 func (b *changeBuilder) defineTrigger(n *catalog.Collection, t *catalog.Trigger) error {
-	if err := cmp.Or(checkTriggerName(n, t, t.Name), checkTriggerMode(t.Mode), b.checkTriggerFunction(t)); err != nil {
+	if err := cmp.Or(checkTriggerName(n, t, t.Name), checkTriggerMode(t.Mode), b.checkTriggerFunction(t), t.CheckAsync(n)); err != nil {
 		return err
 	}
 	timed := t.Timing == catalog.BeforeTrigger || t.Timing == catalog.AfterTrigger || t.Timing == catalog.InsteadOfTrigger && n.IsView()
@@ -139,8 +139,12 @@ func dropTrigger(n *catalog.Collection, id catalog.ID) {
 // putTrigger adds or replaces a trigger. Triggers are sorted by name, which is the order in which
 // they fire.
 func putTrigger(n *catalog.Collection, t *catalog.Trigger) {
+	stored := *t
+	if old := n.Trigger(t.ID); t.Async != nil && old != nil && old.Async != nil {
+		stored.Async = &catalog.AsyncTrigger{Since: t.Async.Since, Revision: old.Async.Revision + 1}
+	}
 	dropTrigger(n, t.ID)
-	n.Triggers = append(n.Triggers, *t)
+	n.Triggers = append(n.Triggers, stored)
 	slices.SortFunc(n.Triggers, func(a, b catalog.Trigger) int { return strings.Compare(a.Name, b.Name) })
 }
 

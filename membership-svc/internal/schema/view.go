@@ -21,6 +21,8 @@ func (b *changeBuilder) checkView(c *catalog.Collection) error {
 		return nil
 	case v == nil || v.Fixed == "" && (len(v.Sources) == 0 || len(v.Base) != len(c.Columns)):
 		return dberr.New(dberr.InvalidObjectDefinition, "view %q has no query that matches its columns", c.Name)
+	case v.Alert != nil && v.Alert.Check() != nil:
+		return v.Alert.Check()
 	case len(v.Query) > maxViewQuery:
 		return dberr.New(dberr.ProgramLimitExceeded, "the query of view %q has more than %d bytes", c.Name, maxViewQuery)
 	case v.Uses(c.ID, 0) || slices.ContainsFunc(b.s.Catalog.Dependents(c.ID), func(d catalog.Dependent) bool { return v.Uses(d.ID, 0) }):
@@ -54,7 +56,7 @@ func (b *changeBuilder) prepareView(n *catalog.Collection, a *catalog.Action) er
 	}
 	switch {
 	case a.SetView != nil:
-		if n.View == nil || a.SetView.View == nil || n.IsGraph() != (a.SetView.View.Graph != nil) {
+		if n.View == nil || a.SetView.View == nil || n.IsGraph() != (a.SetView.View.Graph != nil) || n.IsAlert() != (a.SetView.View.Alert != nil) {
 			return dberr.New(dberr.WrongObjectType, "%q is not a view", n.Name)
 		}
 		after := nextVersion(n, func(n *catalog.Collection) { applyAction(n, a) })

@@ -136,6 +136,8 @@ func (j *Authorizer) authorizeAction(c *catalog.Collection, a *catalog.Action) e
 		return cmp.Or(j.mayUse(catalog.Column{Type: a.SetType.Type, Domain: a.SetType.Domain}), j.mayFill(a.SetType.Using))
 	case a.AddForeignKey != nil:
 		return j.mayRefer(a.AddForeignKey)
+	case a.PutTrigger != nil && (a.PutTrigger.Async != nil || c.Trigger(a.PutTrigger.ID) != nil && c.Trigger(a.PutTrigger.ID).Async != nil):
+		return cmp.Or(j.Owns(c), j.mayExecuteTrigger(a.PutTrigger.Function))
 	case a.PutTrigger != nil:
 		return cmp.Or(j.RequireAny(catalog.TriggerPrivilege, c), j.mayExecuteTrigger(a.PutTrigger.Function))
 	case a.SetView != nil:

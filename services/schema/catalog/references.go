@@ -53,6 +53,10 @@ func (c *Collection) walkReferences(w walker) {
 			trigger.reportEntity(&t.Function, PartDependency, "function")
 		}
 		trigger.reportExpr(t.When)
+		if t.Async != nil {
+			w.reportCapture(c.ID)
+			w.reportStart(&t.Async.Since)
+		}
 	}
 }
 

@@ -108,6 +108,18 @@ type AsyncTrigger struct {
 	Revision uint64 `json:"revision,omitempty"`
 }
 
+// CheckAsync returns an error if the trigger is asynchronous but cannot be so on collection c.
+func (t *Trigger) CheckAsync(c *Collection) error {
+	switch {
+	case t.Async == nil:
+		return nil
+	case t.Timing != AfterTrigger || !t.ForEachRow || t.Constraint || t.OldTable+t.NewTable != "":
+		return dberr.New(dberr.InvalidObjectDefinition, "trigger \"%s\" cannot be asynchronous", t.Name).
+			WithDetail("An asynchronous trigger fires AFTER and FOR EACH ROW. It is not a constraint and has no transition tables.")
+	}
+	return c.CheckCapture()
+}
+
 // AlterTrigger sets the properties of a trigger that only the owner of its table may change. It
 // keeps those whose field is empty.
 type AlterTrigger struct {

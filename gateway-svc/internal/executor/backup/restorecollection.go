@@ -35,6 +35,9 @@ func (x *statement) restoreCollection(ctx context.Context, o *backup.Object, rol
 		paused := *c.Retention
 		paused.Paused, c.Retention = true, &paused
 	}
+	if c.IsAlert() { // It would evaluate a partly restored table.
+		c.View = c.View.WithAlert(func(a *catalog.Alert) { a.Paused = true })
+	}
 	c.Indexes = slices.DeleteFunc(c.Indexes, isBuiltLast)
 	err = x.session.Apply(ctx, &catalog.Change{CreateCollection: &catalog.CreateCollection{Collection: *c, IfNotExists: true}})
 	if err != nil || o.Position == nil {
@@ -175,6 +178,9 @@ func (x *statement) restoreTriggers(ctx context.Context, c *catalog.Collection) 
 	}
 	var actions []catalog.Action
 	for _, t := range c.Triggers {
+		if t.Async != nil { // Like all background work, it waits until an operator has checked the restore.
+			t.Mode = catalog.FiresNever
+		}
 		if t.ID = 0; now.TriggerNamed(t.Name) == nil {
 			actions = append(actions, catalog.Action{PutTrigger: &t})
 		}

@@ -13,6 +13,7 @@ type CreateTrigger struct {
 	Transitions []Transition
 	ForEachRow  bool
 	When        Expr // may be nil
+	With        []Option
 	Function    Name
 	Args        []string
 
@@ -36,6 +37,13 @@ type RenameTrigger struct {
 	To    string
 }
 
+// RestartTrigger is ALTER TRIGGER ... RESTART.
+type RestartTrigger struct {
+	At
+	Name  string
+	Table Name
+}
+
 // DropTrigger is DROP TRIGGER.
 type DropTrigger struct {
 	At
@@ -44,6 +52,7 @@ type DropTrigger struct {
 	IfExists bool
 }
 
-func (*CreateTrigger) stmt() {}
-func (*RenameTrigger) stmt() {}
-func (*DropTrigger) stmt()   {}
+func (*CreateTrigger) stmt()  {}
+func (*RenameTrigger) stmt()  {}
+func (*DropTrigger) stmt()    {}
+func (*RestartTrigger) stmt() {}
