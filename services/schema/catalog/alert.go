@@ -55,14 +55,16 @@ func (s *Snapshot) Alerts() []*Collection {
 	return slices.DeleteFunc(s.Collections(), func(c *Collection) bool { return !c.IsAlert() })
 }
 
-// TopicOfAlert returns the topic to which an alert publishes, or nil if that was dropped.
-func (s *Snapshot) TopicOfAlert(id ID) *Collection {
+// AlertTopics returns the topics to which alerts publish, by the ID of the alert. An alert whose topic
+// was dropped has none.
+func (s *Snapshot) AlertTopics() map[ID]*Collection {
+	topics := map[ID]*Collection{}
 	for _, c := range Collections.unsortedValues(s) {
-		if c.OwnedBy != nil && c.OwnedBy.Collection == id && c.Life == InUse && !c.IsSequence() {
-			return c
+		if c.IsTopic() && c.OwnedBy != nil && c.Life == InUse {
+			topics[c.OwnedBy.Collection] = c
 		}
 	}
-	return nil
+	return topics
 }
 
 // WithAlert returns a copy of an alert's view, after edit has changed the copy's settings.

@@ -89,7 +89,8 @@ type Collection struct {
 	Audit AuditLevel `json:"audit,omitempty"`
 	// Closed is true if writers must wait for a later version of the table.
 	Closed bool `json:"closed,omitempty"`
-	// Sequence holds the options of a sequence, and OwnedBy the column that owns it.
+	// Sequence holds the options of a sequence, and OwnedBy the column that owns it. For the topic of an
+	// alert, OwnedBy is that alert, without a column.
 	Sequence *sequence.Options `json:"sequence,omitempty"`
 	OwnedBy  *ColumnRef        `json:"owned_by,omitempty"`
 	// View is the query of a view, materialized or not.

@@ -33,6 +33,8 @@ type Group struct {
 	Positions []string   `json:"positions,omitempty"`
 	// Resets counts how often the group was reset. A receipt from before a reset is invalid.
 	Resets uint32 `json:"resets,omitempty"`
+	// Webhook is set if the server itself consumes the events, and posts them to a receiver.
+	Webhook *Webhook `json:"webhook,omitempty"`
 }
 
 // GroupStart says where a consumer group begins to read.
