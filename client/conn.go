@@ -37,6 +37,7 @@ type Conn struct {
 	prepared      map[string]*statement // keyed by SQL text
 	named         int                   // the number of statement names generated
 	notifications []Notification
+	subscriptions map[int]*Subscription
 	idleSince     time.Time // when the connection was returned to a pool
 
 	// These fields describe the running request. ctx is nil between requests.
@@ -69,7 +70,9 @@ func (c *Conn) Close() error {
 }
 
 // isReusable reports whether the connection can be returned to a pool.
-func (c *Conn) isReusable() bool { return !c.closed && c.ctx == nil && c.transaction == "" }
+func (c *Conn) isReusable() bool {
+	return !c.closed && c.ctx == nil && c.transaction == "" && len(c.subscriptions) == 0
+}
 
 // beginRequest starts a request. Until finish is called, the end of ctx interrupts reads and writes.
 func (c *Conn) beginRequest(ctx context.Context, op protocol.Op) error {
@@ -118,7 +121,7 @@ func (c *Conn) retryAfterNoEffect() string {
 func (c *Conn) fail(err error) error {
 	retry := c.retryAfterNoEffect()
 	switch c.op {
-	case protocol.Query, protocol.Execute, protocol.Commit: // Any SQL text may commit.
+	case protocol.Query, protocol.Execute, protocol.Commit, protocol.Ack: // Any SQL text may commit.
 		retry = protocol.RetryUnknown
 	case protocol.Put, protocol.Insert, protocol.Patch, protocol.Delete, protocol.Batch:
 		if c.transaction == "" {
@@ -200,7 +203,7 @@ func (c *Conn) next() (protocol.Op, error) {
 	case err != nil:
 	case op == protocol.Row:
 		c.row, err = protocol.DecodeRow(body)
-	case op <= protocol.Notify:
+	case op <= protocol.Events:
 		err = c.reply.Decode(body)
 	}
 	switch e := c.reply.Error; {
@@ -210,6 +213,8 @@ func (c *Conn) next() (protocol.Op, error) {
 		c.cfg.OnNotice(e)
 	case op == protocol.Notify:
 		return op, c.queueNotification()
+	case op == protocol.Events:
+		c.queueEvents()
 	case op == protocol.Done && e != nil && e.Severity == "FATAL":
 		c.Close()
 		return op, e

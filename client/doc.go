@@ -51,6 +51,19 @@
 //		Fields:     map[string]any{"usage": 0.5},
 //	})
 //
+// # Events
+//
+// [Pool.Consume] follows a change stream, a topic or a LIVE SELECT, and reconnects where it left off:
+//
+//	err := pool.Consume(ctx, client.Source{Stream: "order_changes"}, func(b client.EventBatch) error {
+//		for _, e := range b.Events {
+//			fmt.Println(e.Op, string(e.After))
+//		}
+//		return nil
+//	})
+//
+// [Conn.Subscribe] gives you control over each batch and its acknowledgment.
+//
 // # Errors
 //
 // Server errors and connection failures have the type *[Error]. Its Retry field says whether the

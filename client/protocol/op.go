@@ -53,6 +53,11 @@ const (
 
 	// Ingest writes time-series points, outside any transaction.
 	Ingest Op = 0x40
+
+	// These requests manage subscriptions, whose events arrive in Events frames between requests.
+	Subscribe   Op = 0x50
+	Ack         Op = 0x51
+	Unsubscribe Op = 0x52
 )
 
 // These are the opcodes of replies. The last reply to each request is exactly one Done.
@@ -63,6 +68,7 @@ const (
 	Complete Op = 0x83
 	Notice   Op = 0x84
 	Notify   Op = 0x85
+	Events   Op = 0x86
 )
 
 // HeaderSize is the size of a frame header in bytes.

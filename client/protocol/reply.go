@@ -24,6 +24,10 @@ type Reply struct {
 	Server *Server // in the Done for Status
 
 	Ingested *Ingested // in the Done for Ingest
+
+	Subscription int // in the Done for Subscribe, and in Events
+	// Batch is set in Events, unless Error ends the subscription.
+	Batch *EventBatch
 }
 
 func (r *Reply) fields(c *codec) {
@@ -39,6 +43,8 @@ func (r *Reply) fields(c *codec) {
 	c.stringField("payload", &r.Payload)
 	optionalField(c, "server", &r.Server)
 	optionalField(c, "ingested", &r.Ingested)
+	c.intField("subscription", &r.Subscription)
+	optionalField(c, "batch", &r.Batch)
 }
 
 // Append appends r as a frame.

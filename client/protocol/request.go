@@ -30,6 +30,11 @@ type Request struct {
 	// Lines are the points of Ingest in InfluxDB's line protocol. They go to the collections of Schema.
 	// Precision is the unit of their timestamps: "ns" or empty, "us", "ms", "s", "m" or "h".
 	Lines, Precision string
+
+	// Source belongs to Subscribe, which also uses Schema and Limit, and SQL and Params for a LIVE SELECT.
+	Source *Source
+	// Subscription is the number that Ack and Unsubscribe refer to.
+	Subscription int
 }
 
 func (r *Request) fields(c *codec) {
@@ -49,6 +54,8 @@ func (r *Request) fields(c *codec) {
 	objectListField(c, "batch", &r.Batch, MaxBatch)
 	c.stringField("lines", &r.Lines)
 	c.stringField("precision", &r.Precision)
+	optionalField(c, "source", &r.Source)
+	c.intField("subscription", &r.Subscription)
 }
 
 // Append appends r as a frame.
