@@ -12,6 +12,7 @@ import (
 
 	"nodedb.internal/frontend-svc/internal/listener"
 	"nodedb.internal/frontend-svc/internal/session"
+	"nodedb.internal/frontend-svc/internal/subscription"
 	"nodedb.internal/services/base/lifecycle"
 	"nodedb.internal/services/base/telemetry"
 	"nodedb.internal/services/process"
@@ -53,8 +54,9 @@ func (f *Frontend) Build(env *process.Env) error {
 	})
 	sessions := session.NewRegistry(env.Node(), f.catalog)
 	sessions.SetSecurity(env.Registries())
+	subscriptions := subscription.NewHub(env.Metrics())
 	for _, d := range f.cfg.listenerSpecs() {
-		d.cfg.Session.Registry = sessions
+		d.cfg.Session.Registry, d.cfg.Session.Subscriptions = sessions, subscriptions
 	}
 	env.Serve(sessions)
 	telemetry.Queue(env.Metrics(), "frontend_notify_bytes", sessions.Waiting, nil)
@@ -62,6 +64,10 @@ func (f *Frontend) Build(env *process.Env) error {
 		return sessions.DropTemporaries(ctx, env.Directory().Gateway(), env.Logger())
 	})
 	env.Go(lifecycle.GatewayEnable, "denied sessions", func(ctx context.Context) error { return listener.TerminateRevoked(ctx, sessions, f.catalog) })
+	env.Go(lifecycle.GatewayEnable, "subscribed logs", func(ctx context.Context) error {
+		return subscriptions.WatchLogs(ctx, env.Directory().Gateway())
+	})
+	env.Go(lifecycle.GatewayEnable, "subscribed schema", func(ctx context.Context) error { return subscriptions.WatchSchema(ctx, f.catalog) })
 	if env.Clustered() {
 		env.Go(lifecycle.GatewayEnable, "listening sessions", sessions.Watch)
 	}

@@ -48,7 +48,8 @@ type Conn struct {
 	// arrived has to make progress, or zero if there is no such deadline.
 	awaiting   Wait
 	messageDue time.Time
-	inputEnded bool // see InputEnded
+	inputEnded bool      // see InputEnded
+	gracedAt   time.Time // see Wait.Subscribed
 
 	// These fields describe the handshake. Listener.mu guards them.
 	from        netip.Prefix // the client's network

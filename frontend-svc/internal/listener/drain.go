@@ -9,6 +9,14 @@ import (
 // connections must close as soon as they are outside a transaction.
 func (d *Listener) Draining() <-chan struct{} { return d.leaving.Done() }
 
+// UntilDraining returns a context that also ends, with ErrShutdown as its cause, when the listener
+// begins to drain.
+func (d *Listener) UntilDraining(ctx context.Context) (context.Context, context.CancelFunc) {
+	ctx, cancel := context.WithCancelCause(ctx)
+	stop := context.AfterFunc(d.leaving, func() { cancel(ErrShutdown) })
+	return ctx, func() { stop(); cancel(nil) }
+}
+
 // Context returns the context for work that serves several clients at once. It is canceled when the
 // listener terminates its remaining connections.
 func (d *Listener) Context() context.Context { return d.cutting }

@@ -28,7 +28,17 @@ type Wait struct {
 	// message in its buffer until the application produces more, so a short message has no
 	// deadline, and a long one has WriteTimeout instead of MessageTimeout.
 	Streaming bool
+	// Subscribed is set if the connection can be interrupted without pause. An interrupt that is already
+	// pending then waits for inputGrace, so that the client's requests are still read.
+	Subscribed bool
+
+	interruptAfter time.Time // set by Receive from Subscribed
 }
+
+const (
+	inputGrace    = time.Millisecond
+	inputInterval = 20 * time.Millisecond // how often inputGrace is granted
+)
 
 var errStalled = dberr.New(dberr.ProtocolViolation, "terminating connection because the rest of a message did not arrive in time")
 
@@ -94,6 +104,10 @@ func quietSocketError(err error) error {
 // listener drains. After ErrInterrupted it can be called again without losing input.
 func (c *Conn) Receive(w Wait) (byte, []byte, error) {
 	defer c.endWait()
+	if w.Subscribed && time.Since(c.gracedAt) > inputInterval {
+		c.gracedAt = time.Now()
+		w.interruptAfter = c.gracedAt.Add(inputGrace)
+	}
 	c.awaiting = w
 	for {
 		if err := c.beginWait(w); err != nil {
@@ -149,6 +163,8 @@ func (c *Conn) beginWait(w Wait) error {
 		return c.stopped
 	case w.Idle && c.Listener.isDraining():
 		return ErrShutdown
+	case c.interrupted && time.Now().Before(w.interruptAfter):
+		w.Until = earlierDeadline(w.Until, w.interruptAfter)
 	case c.interrupted:
 		c.interrupted = false
 		return ErrInterrupted

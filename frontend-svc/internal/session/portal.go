@@ -6,6 +6,7 @@ import (
 	"strings"
 	"time"
 
+	"nodedb.internal/frontend-svc/internal/subscription"
 	"nodedb.internal/services/base/clock"
 	"nodedb.internal/services/base/dberr"
 	"nodedb.internal/services/rpc/rpcclient"
@@ -144,7 +145,7 @@ func (s *Session) Execute(ctx context.Context, p *Portal, limit uint32, implicit
 		return dberr.New(dberr.ObjectNotInPrerequisiteState, "portal %q cannot be run", p.name)
 	case p.ran:
 		return out.Complete("SELECT 0")
-	case p.stream != nil || limit > 0 && p.desc != nil && p.desc.Columns != nil && p.desc.Cursor == "":
+	case p.stream != nil || limit > 0 && p.desc != nil && p.desc.Columns != nil && p.desc.Cursor == "" && !subscription.IsLiveSelect(p.text):
 		return s.executePart(ctx, p, limit, out)
 	}
 	p.ran = true

@@ -9,6 +9,7 @@ import (
 	"strings"
 	"unicode/utf8"
 
+	"nodedb.internal/frontend-svc/internal/subscription"
 	"nodedb.internal/services/base/dberr"
 	"nodedb.internal/services/rpc/rpcclient"
 	"nodedb.internal/services/sql/sqlword"
@@ -133,6 +134,9 @@ func shiftErrorPosition(err error, chars int) error {
 // run executes a statement in the calling goroutine. It returns an error if the statement fails.
 func (s *Session) run(ctx context.Context, req *rpcclient.GatewayRequest, out Output) (*rpcclient.Result, error) {
 	req.Own = s.own
+	if subscription.IsLiveSelect(req.SQL) {
+		return s.runLiveSelect(ctx, req, out)
+	}
 	if s.atomic && endsTransaction(req.SQL) {
 		return nil, errNotAtomic(req.SQL)
 	}
@@ -195,6 +199,7 @@ func (s *Session) run(ctx context.Context, req *rpcclient.GatewayRequest, out Ou
 		s.noteTransactionEnd(false) // the COMMIT failed
 	}
 	s.trackTransaction(req.SQL, res.Tag)
+	s.endUnwantedSubscriptions(req.SQL, res.Tag)
 	if err := cmp.Or(s.sink.err, res.Err); err != nil {
 		return nil, s.timeoutError(ctx, err)
 	}

@@ -8,6 +8,7 @@ import (
 	"sync/atomic"
 	"time"
 
+	"nodedb.internal/frontend-svc/internal/subscription"
 	"nodedb.internal/services/base/dberr"
 	"nodedb.internal/services/rpc/rpcclient"
 	"nodedb.internal/services/sql/charset"
@@ -66,6 +67,8 @@ type Limits struct {
 	Counts *Counts
 	// Registry is where these sessions are registered. If it is nil, they are not visible to others.
 	Registry *Registry
+	// Subscriptions limits and wakes the subscriptions of these sessions. If it is nil, they cannot subscribe.
+	Subscriptions *subscription.Hub
 }
 
 // Counts contains the resources that sessions hold, and how often they have hit a limit.
@@ -100,7 +103,8 @@ type Client struct {
 	// The following callbacks may be nil. They are called from other goroutines, and must neither
 	// block nor use the Session.
 
-	// Wake signals that notifications are pending. A client without it cannot use LISTEN.
+	// Wake signals that notifications or events are pending. A client without it cannot use LISTEN or
+	// Subscribe.
 	Wake func()
 	// End asks the listener to cancel the running statement, send the reason to the client, and
 	// close the session.
@@ -131,6 +135,7 @@ type Session struct {
 	streams        int     // number of portals with a stream
 	opened         uint64  // number of portals opened so far
 	savepoints     []savepoint
+	subscriptions  *subscription.Set // nil until the first one
 
 	status   rpcclient.TxnStatus
 	implicit bool // the open transaction is an implicit block
@@ -254,6 +259,9 @@ func (s *Session) ImplicitOpen() bool { return s.implicit }
 func (s *Session) Close(ctx context.Context) error {
 	defer s.unregister()
 	defer s.locks.release(ctx)
+	if s.subscriptions != nil {
+		s.subscriptions.Clear()
+	}
 	for _, p := range s.portals {
 		s.stopStream(p)
 	}

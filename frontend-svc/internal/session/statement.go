@@ -4,6 +4,7 @@ import (
 	"context"
 	"time"
 
+	"nodedb.internal/frontend-svc/internal/subscription"
 	"nodedb.internal/services/base/clock"
 	"nodedb.internal/services/base/dberr"
 	"nodedb.internal/services/rpc/rpcclient"
@@ -94,7 +95,9 @@ func (s *Session) describe(ctx context.Context, st *Statement) error {
 	if err != nil {
 		return s.timeoutError(ctx, err)
 	}
-	st.desc = desc
+	if st.desc = desc; subscription.IsLiveSelect(st.prepared.SQL) {
+		st.desc = &rpcclient.Description{Params: desc.Params, Columns: liveSelectColumns}
+	}
 	return nil
 }
 

@@ -325,7 +325,7 @@ func (g *gateways) executeWithEffect(ctx context.Context, req *GatewayRequest, e
 		r.Idempotency = g.lanes.Take()
 	}
 	err = g.callForSession(ctx, req.Session, func(ctx context.Context, gw Gateway, a *attempt) error {
-		r.Session, r.Catalog = a.session, g.catalog.Load()
+		r.Session, r.Catalog = a.session, max(req.Catalog, g.catalog.Load())
 		res, err = gw.Execute(ctx, &r, &trackingSink{sink, a})
 		g.recordCatalogVersion(res)
 		if dberr.CodeOf(err) == dberr.ConnectionFailure {

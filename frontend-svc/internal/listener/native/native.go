@@ -96,15 +96,20 @@ func (c *conn) cancelStatement(id rpcclient.SessionID) {
 	}
 }
 
-// receiveRequest returns the next request. While it waits, it sends notifications to the client.
+// receiveRequest returns the next request. While it waits, it sends notifications and events to the client.
 func (c *conn) receiveRequest() (protocol.Op, []byte, error) {
-	wait := listener.Wait{Idle: !c.inBlock}
+	wait := listener.Wait{Idle: !c.inBlock, Subscribed: c.s.Subscribed()}
 	if timeout, late := c.s.IdleTimeout(); timeout > 0 {
 		wait.Until, wait.Late = time.Now().Add(timeout), late
 	}
 	for {
 		for _, n := range c.s.Notifications() {
-			c.out.send(protocol.Notify, protocol.Reply{PID: int(n.PID), Channel: n.Channel, Payload: n.Payload})
+			c.sendNotification(n)
+		}
+		if c.s.Subscribed() {
+			if err := c.s.DeliverEvents(c.sendEvents); err != nil {
+				return 0, nil, c.Lost()
+			}
 		}
 		if !c.Buffered() {
 			c.out.flush()

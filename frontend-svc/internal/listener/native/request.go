@@ -38,6 +38,12 @@ func (c *conn) dispatch(ctx context.Context, op protocol.Op) error {
 		return c.handleBatch(ctx)
 	case protocol.Ingest:
 		return c.handleIngest(ctx)
+	case protocol.Subscribe:
+		return c.handleSubscribe(ctx)
+	case protocol.Ack:
+		return c.s.Ack(ctx, req.Subscription)
+	case protocol.Unsubscribe:
+		c.s.Unsubscribe(req.Subscription)
 	default:
 		req.Op = op
 		return c.handleOperation(ctx)
@@ -89,21 +95,30 @@ func (c *conn) executeStatement(ctx context.Context, name string) error {
 	if err != nil {
 		return err
 	}
-	if len(c.req.Params) != len(desc.Params) {
-		return dberr.New(dberr.ProtocolViolation, "the request supplies %d parameters, but the statement requires %d",
-			len(c.req.Params), len(desc.Params))
-	}
-	params := make([]value.Value, len(desc.Params))
-	for i, t := range desc.Params {
-		if params[i], err = convertParam(t, c.req.Params[i], c.s.Env()); err != nil {
-			return dberr.From(err).WithContext("parameter $%d", i+1)
-		}
+	params, err := c.convertParams(desc)
+	if err != nil {
+		return err
 	}
 	portal, err := c.s.Bind("", st, desc, params, nil)
 	if err != nil {
 		return err
 	}
 	return c.s.Execute(ctx, portal, 0, false, &c.out)
+}
+
+// convertParams converts the request's parameters to the types that a statement expects.
+func (c *conn) convertParams(desc *rpcclient.Description) (_ []value.Value, err error) {
+	if len(c.req.Params) != len(desc.Params) {
+		return nil, dberr.New(dberr.ProtocolViolation, "the request supplies %d parameters, but the statement requires %d",
+			len(c.req.Params), len(desc.Params))
+	}
+	params := make([]value.Value, len(desc.Params))
+	for i, t := range desc.Params {
+		if params[i], err = convertParam(t, c.req.Params[i], c.s.Env()); err != nil {
+			return nil, dberr.From(err).WithContext("parameter $%d", i+1)
+		}
+	}
+	return params, nil
 }
 
 func (c *conn) handleBegin(ctx context.Context) error {

@@ -91,6 +91,7 @@ func (c *conn) receive() (byte, []byte, error) {
 // ReadyForQuery, because a client in a COPY or a pipeline is not idle.
 func (c *conn) waitOptions() listener.Wait {
 	w := listener.Wait{Idle: c.s.Status() == rpcclient.Idle && !c.pending.set && !c.inCopy, Streaming: !c.ready}
+	w.Subscribed = c.ready && c.s.Subscribed()
 	if c.ready {
 		if timeout, late := c.s.IdleTimeout(); timeout > 0 {
 			w.Until, w.Late = time.Now().Add(timeout), late

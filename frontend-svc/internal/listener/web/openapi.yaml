@@ -217,6 +217,62 @@ paths:
       responses:
         "200": {description: "The vertices of the path in order, or none", content: {application/json: {schema: {$ref: "#/components/schemas/Vertices"}}}}
         default: *problem
+  /v1/streams/{name}/poll:
+    post:
+      operationId: pollStream
+      summary: Read the next events of a change stream
+      parameters: &source
+        - {name: name, in: path, required: true, schema: {type: string}}
+        - {name: schema, in: query, schema: {type: string}}
+      requestBody: &poll {required: true, content: {application/json: {schema: {$ref: "#/components/schemas/Poll"}}}}
+      responses: &polled
+        "200": {description: The events in order, content: {application/json: {schema: {$ref: "#/components/schemas/Events"}}}}
+        default: *problem
+  /v1/streams/{name}/commit:
+    post:
+      operationId: commitStream
+      summary: Commit the offsets of a consumer group of a change stream
+      parameters: *source
+      requestBody: &commit {required: true, content: {application/json: {schema: {$ref: "#/components/schemas/Commit"}}}}
+      responses: &committed {"204": {description: The offsets are committed.}, default: *problem}
+  /v1/streams/{name}/events:
+    get:
+      operationId: followStream
+      summary: Receive a change stream as server-sent events
+      parameters: &follow
+        - {name: name, in: path, required: true, schema: {type: string}}
+        - {name: schema, in: query, schema: {type: string}}
+        - {name: after, in: query, description: "A position, or now", schema: {type: string}}
+        - {name: snapshot, in: query, description: Only for a change stream, schema: {type: boolean}}
+        - {name: Last-Event-ID, in: header, description: Replaces after and snapshot, schema: {type: string}}
+      responses: &followed
+        "200": {description: Each event has its position as its ID., content: {text/event-stream: {schema: {type: string}}}}
+        default: *problem
+  /v1/topics/{name}/poll:
+    post: {operationId: pollTopic, summary: Read the next messages of a topic, parameters: *source, requestBody: *poll, responses: *polled}
+  /v1/topics/{name}/commit:
+    post:
+      operationId: commitTopic
+      summary: Commit the offsets of a consumer group of a topic
+      parameters: *source
+      requestBody: *commit
+      responses: *committed
+  /v1/topics/{name}/events:
+    get: {operationId: followTopic, summary: Receive a topic as server-sent events, parameters: *follow, responses: *followed}
+  /v1/topics/{name}/publish:
+    post:
+      operationId: publish
+      summary: Publish messages to a topic, in one transaction
+      parameters:
+        - {name: name, in: path, required: true, schema: {type: string}}
+        - {name: schema, in: query, schema: {type: string}}
+        - $ref: "#/components/parameters/IdempotencyKey"
+      requestBody: {required: true, content: {application/json: {schema: {$ref: "#/components/schemas/Publish"}}}}
+      responses:
+        "200":
+          description: All messages are durable.
+          content: {application/json: {schema: {type: object, properties: {published: {type: integer}}}}}
+        default: *problem
   /v1/ws:
     get:
       operationId: upgrade
@@ -356,6 +412,39 @@ components:
         hops: {type: integer, minimum: 1, default: 1, description: The greatest distance of a neighbor}
         cursor: {type: string}
         limit: *limit
+    Poll:
+      type: object
+      properties:
+        after: {type: string, description: "A position, or now. The default is the oldest retained event."}
+        snapshot: {type: boolean, description: Start a change stream with the current rows of its tables}
+        group: {type: string, description: The consumer group that keeps the position}
+        limit: {type: integer, minimum: 1, maximum: 10000, default: 1000}
+        wait: {type: string, description: "How long to wait for an event, such as 30s"}
+    Events:
+      type: object
+      required: [events, caught_up]
+      properties:
+        events: *objects
+        position: {type: string, description: The value of after for the next poll without a group}
+        receipt: {type: string, description: Commits the events of a group}
+        caught_up: {type: boolean}
+    Commit:
+      type: object
+      required: [group, receipt]
+      properties:
+        group: {type: string}
+        receipt: {type: string}
+    Publish:
+      type: object
+      required: [messages]
+      properties:
+        messages: {type: array, maxItems: 1000, items: {$ref: "#/components/schemas/Message"}}
+    Message:
+      type: object
+      required: [payload]
+      properties:
+        key: {type: string}
+        payload: {description: "A string is published as it is, and any other value as its JSON text."}
     Vertices:
       type: object
       properties:

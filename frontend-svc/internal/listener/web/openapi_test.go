@@ -52,7 +52,7 @@ func TestOpenAPIHasTheFields(t *testing.T) {
 		"Status": serverStatus{}, "Credentials": credentials{}, "Identity": identity{}, "Cluster": rpcclient.Overview{},
 		"Statement": statement{}, "Query": query{}, "Notice": notice{}, "Batch": batch{}, "Operation": operation{},
 		"Collection": collection{}, "Problem": problem{}, "Ingested": ingested{}, "Rejection": rejection{}, "Search": searchQuery{},
-		"Traversal": traversal{},
+		"Traversal": traversal{}, "Poll": poll{}, "Commit": offsetCommit{}, "Publish": publication{}, "Message": message{},
 	} {
 		var want []string
 		for _, f := range reflect.VisibleFields(reflect.TypeOf(v)) {

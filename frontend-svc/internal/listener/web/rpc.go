@@ -69,19 +69,22 @@ func withParams[P any](f func(*socket, *P, *buffer) error) procedure {
 }
 
 var procedures = map[string]procedure{
-	"query":      withParams((*socket).runQuery),
-	"batch":      withParams((*socket).runBatch),
-	"prepare":    withParams((*socket).prepare),
-	"execute":    withParams((*socket).execute),
-	"deallocate": withParams((*socket).deallocate),
-	"begin":      withParams((*socket).begin),
-	"commit":     withParams((*socket).commit),
-	"rollback":   withParams(func(s *socket, _ *struct{}, _ *buffer) error { return s.runSQL("ROLLBACK") }),
-	"listen":     withParams(func(s *socket, p *channel, _ *buffer) error { return s.runSQL("LISTEN " + p.quoted()) }),
-	"unlisten":   withParams(func(s *socket, p *channel, _ *buffer) error { return s.runSQL("UNLISTEN " + p.quoted()) }),
-	"notify":     withParams((*socket).notifyChannel),
-	"ping":       doNothing,
-	"cancel":     doNothing, // receive has already canceled the statement
+	"query":       withParams((*socket).runQuery),
+	"batch":       withParams((*socket).runBatch),
+	"prepare":     withParams((*socket).prepare),
+	"execute":     withParams((*socket).execute),
+	"deallocate":  withParams((*socket).deallocate),
+	"begin":       withParams((*socket).begin),
+	"commit":      withParams((*socket).commit),
+	"rollback":    withParams(func(s *socket, _ *struct{}, _ *buffer) error { return s.runSQL("ROLLBACK") }),
+	"listen":      withParams(func(s *socket, p *channel, _ *buffer) error { return s.runSQL("LISTEN " + p.quoted()) }),
+	"unlisten":    withParams(func(s *socket, p *channel, _ *buffer) error { return s.runSQL("UNLISTEN " + p.quoted()) }),
+	"notify":      withParams((*socket).notifyChannel),
+	"subscribe":   withParams((*socket).subscribe),
+	"ack":         withParams(func(s *socket, p *subscribed, _ *buffer) error { return s.sess.Ack(s.ctx, p.Subscription) }),
+	"unsubscribe": withParams((*socket).unsubscribe),
+	"ping":        doNothing,
+	"cancel":      doNothing, // receive has already canceled the statement
 }
 
 func doNothing(*socket, *request, *buffer) error { return nil }

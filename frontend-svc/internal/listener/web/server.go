@@ -114,6 +114,13 @@ var routes = []route{
 	{"/v1/search/{name}", users, methods{"POST": (*call).serveSearch}},
 	{"/v1/graphs/{name}/neighbors", users, methods{"POST": graphHandler(rpcclient.Neighbors)}},
 	{"/v1/graphs/{name}/paths", users, methods{"POST": graphHandler(rpcclient.Path)}},
+	{"/v1/streams/{name}/poll", users, methods{"POST": onStream((*call).servePoll)}},
+	{"/v1/streams/{name}/commit", users, methods{"POST": onStream((*call).serveCommit)}},
+	{"/v1/streams/{name}/events", users, methods{"GET": onStream((*call).serveEvents)}},
+	{"/v1/topics/{name}/poll", users, methods{"POST": onTopic((*call).servePoll)}},
+	{"/v1/topics/{name}/commit", users, methods{"POST": onTopic((*call).serveCommit)}},
+	{"/v1/topics/{name}/events", users, methods{"GET": onTopic((*call).serveEvents)}},
+	{"/v1/topics/{name}/publish", users, methods{"POST": onTopic((*call).servePublish)}},
 	{"/v1/ws", users, methods{"GET": (*call).upgradeToWebSocket}},
 }
 

@@ -153,11 +153,15 @@ func (s *socket) wake() {
 
 func (s *socket) sendPendingNotifications() error {
 	for _, n := range s.sess.Notifications() {
-		if err := s.sendNotification("notification", map[string]any{"channel": n.Channel, "payload": n.Payload, "pid": n.PID}); err != nil {
+		if err := s.sendChannelNotification(n); err != nil {
 			return err
 		}
 	}
-	return nil
+	return s.sess.DeliverEvents(s.sendEvents)
+}
+
+func (s *socket) sendChannelNotification(n session.Notification) error {
+	return s.sendNotification("notification", map[string]any{"channel": n.Channel, "payload": n.Payload, "pid": n.PID})
 }
 
 // sendNotification sends a JSON-RPC notification, which is a message that the client did not request.
