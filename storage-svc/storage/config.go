@@ -1,6 +1,7 @@
 package storage
 
 import (
+	"cmp"
 	"errors"
 	"os"
 	"time"
@@ -21,6 +22,7 @@ type Config struct {
 	CollectEvery  time.Duration // interval between garbage collections of old versions
 	MaxRequests   int           // maximum number of concurrent requests
 	MaxTxn        config.Size   // bytes that one transaction may write to one shard
+	MaxChangeLog  config.Size   // size of the change logs of tables, and of topics; 0 is a tenth of the disk
 	WorkMem       config.Size   // bytes that one read may hold in one shard
 	WriteOutAt    config.Size   // size above which a transaction's write buffer is spilled
 	WriteBehind   bool          // Keyspace writes are buffered before they reach the store.
@@ -65,16 +67,18 @@ func (c *Config) Configure(set *config.Set) {
 	set.Duration(&c.CollectEvery, "gc-interval", "interval between garbage collections of old row versions")
 	set.Alias("collect-every", "gc-interval")
 	set.Size(&c.MaxTxn, "max-transaction", "maximum amount of data that one transaction may write to one shard")
+	set.Size(&c.MaxChangeLog, "max-change-log", "size of this node's change logs, above which the oldest changes are removed; topics have a separate limit of this size, at which PUBLISH fails; 0: a tenth of the disk")
 	set.Size(&c.WorkMem, "storage-work-mem", "maximum memory that one read may use in one shard")
 	set.Bool(&c.WriteBehind, "kv-write-behind", "buffer keyspace writes in memory before storing them; they are durable in the Raft log either way")
 	set.Check(c.Validate)
 }
 
-// shardConfig returns the configuration of each shard.
-func (c *Config) shardConfig() shard.Config {
+// shardConfig returns the configuration of each shard. diskBytes is the size of the disk, or 0 if it is unknown.
+func (c *Config) shardConfig(diskBytes uint64) shard.Config {
 	s := shard.DefaultConfig()
 	s.SnapshotBytes, s.MaxTransaction, s.WorkMem = int64(c.SnapshotBytes), int64(c.MaxTxn), int64(c.WorkMem)
 	s.WriteOutAt, s.WriteBehind = int64(c.WriteOutAt), c.WriteBehind
+	s.MaxChangeLog = cmp.Or(int64(c.MaxChangeLog), int64(diskBytes/10), s.MaxChangeLog)
 	return s
 }
 
@@ -95,6 +99,8 @@ func (c *Config) Validate() error {
 		return errors.New("gc-interval must be at least 1s")
 	case c.MaxTxn < 1<<20:
 		return errors.New("max-transaction must be at least 1MiB")
+	case c.MaxChangeLog != 0 && c.MaxChangeLog < 64<<10:
+		return errors.New("max-change-log must be at least 64KiB")
 	case c.WorkMem < 1<<20:
 		return errors.New("storage-work-mem must be at least 1MiB")
 	}

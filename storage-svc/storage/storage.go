@@ -226,7 +226,7 @@ func (s *Service) openShards(ctx context.Context) error {
 			Behind:         writebehind.NewBudget(writebehind.DefaultBytes),
 			Memory:         s.memory, Runtimes: s.runtimes, Shadows: s.api.Shadows,
 			Space:  func() error { return diskFull(wal) },
-			Logger: s.log, Metrics: s.metrics, Fatal: s.fatal, IsAlive: s.lives, OnLeadership: led, Config: s.cfg.shardConfig(),
+			Logger: s.log, Metrics: s.metrics, Fatal: s.fatal, IsAlive: s.lives, OnLeadership: led, Config: s.cfg.shardConfig(wal.Space().Total),
 		},
 	})
 	if err := h.Open(ctx); err != nil {
@@ -315,6 +315,9 @@ func (s *Service) collectGarbage(ctx context.Context) error {
 			due[sh.ID()] = time.Now().Add(rest * time.Since(began))
 			if err != nil && ctx.Err() == nil {
 				s.log.Warn("cannot remove old versions", "shard", sh.ID(), "error", err)
+			}
+			if err := sh.LimitChangeLogs(ctx); err != nil && ctx.Err() == nil {
+				s.log.Debug("cannot trim the change logs to their size limit", "shard", sh.ID(), "error", err)
 			}
 		}
 	}

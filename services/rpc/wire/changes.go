@@ -20,7 +20,7 @@ var changeOps = map[plan.Kind]opForm{
 		}),
 	plan.KindWriteMarkers: newOpForm(func(op *plan.WriteMarkers) markersForm { return markersForm{packList(op.Markers, appendMarker)} },
 		func(w *markersForm) (*plan.WriteMarkers, error) {
-			markers, err := unpackList(w.Markers, 24, (*reader).readMarker)
+			markers, err := unpackList(w.Markers, 18, (*reader).readMarker)
 			return &plan.WriteMarkers{Markers: markers}, err
 		}),
 	plan.KindPublish: newOpForm(packPublish, (*publishForm).unpack),
@@ -90,18 +90,12 @@ type trimChangesForm struct {
 type markersForm struct{ Markers []byte }
 
 func appendMarker(dst []byte, m change.Marker) []byte {
-	dst = append(append(dst, byte(m.Kind)), m.Draft[:]...)
-	for _, id := range [...]catalog.ID{m.Log, m.Collection, m.Replacement, m.Under} {
-		dst = appendCatalogID(dst, id)
-	}
-	return binary.AppendUvarint(binary.AppendUvarint(binary.AppendUvarint(dst, uint64(m.Version)), uint64(m.Number)), m.Catalog)
+	return binary.AppendUvarint(appendCatalogID(append(dst, m.Draft[:]...), m.Log), m.Catalog)
 }
 
 func (r *reader) readMarker() (m change.Marker) {
-	m.Kind = change.MarkerKind(r.Byte())
 	copy(m.Draft[:], r.Take(len(m.Draft)))
-	m.Log, m.Collection, m.Replacement, m.Under = r.readCatalogID(), r.readCatalogID(), r.readCatalogID(), r.readCatalogID()
-	m.Version, m.Number, m.Catalog = uint32(r.UpTo(math.MaxUint32)), uint32(r.UpTo(math.MaxUint32)), r.Uvarint()
+	m.Log, m.Catalog = r.readCatalogID(), r.Uvarint()
 	return m
 }
 

@@ -132,9 +132,7 @@ func samples() []sample {
 		})},
 		{"op-await-changes", request(&plan.AwaitChanges{Watches: []change.Watch{{Log: 16400, After: 1 << 50, Held: true}}, Wait: plan.MaxAwait})},
 		{"op-trim-changes", request(&plan.TrimChanges{Log: 16400, UpTo: 1 << 50})},
-		{"op-write-markers", request(&plan.WriteMarkers{Markers: []change.Marker{{
-			Kind: change.Truncated, Log: 16400, Collection: 16390, Replacement: 16410, Version: 1, Under: 16409, Draft: catalog.DraftID(txn), Number: 2, Catalog: 77,
-		}}})},
+		{"op-write-markers", request(&plan.WriteMarkers{Markers: []change.Marker{{Log: 16400, Draft: catalog.DraftID(txn), Catalog: 77}}})},
 		{"op-publish", &ExecuteRequest{
 			Shard: 1, TriggerDepth: 3, Op: &plan.Publish{Table: table, VShard: 9, Messages: []plan.Message{{ID: []byte("id"), Hash: 7, Tuple: []byte("tuple"), At: 1 << 50}}},
 		}},

@@ -17,9 +17,7 @@
 //	class(1) depth(1) hash(4) uvarint(version) uvarint(len(before)) before after
 //
 // The class is repeated in the body because a record has no position until its transaction commits.
-// The key of a marker is draft(16) number(4) log(4), and its after image is
-//
-//	kind(1) uvarint(collection) uvarint(replacement) uvarint(catalog version)
+// The key of a marker is draft(16) log(4), and its after image is the catalog version as a uvarint.
 //
 // A page, which is a shard's response to plan.ReadChanges, is
 //

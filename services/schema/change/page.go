@@ -30,7 +30,7 @@ type Page struct {
 	Catalog uint64
 }
 
-// Cut reports whether the shard has more resolved records than fit into the page.
+// Cut reports whether the page is full, so that more resolved records may follow it.
 func (p *Page) Cut() bool { return p.Through < End(p.Resolved) }
 
 // AppendRecord appends a stored record to an encoded page. log must not be 0.

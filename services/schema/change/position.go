@@ -15,8 +15,7 @@ type Position string
 // Beginning precedes all records.
 const Beginning Position = ""
 
-// LastCollection is the highest collection ID that a position can have. A marker under it follows
-// all rows of its timestamp.
+// LastCollection is the highest collection ID that a position can have.
 const LastCollection catalog.ID = 0xfeffffff
 
 const (

@@ -14,7 +14,7 @@ const MaxLogs = 16384
 // resolved timestamp. The response's Data is a change.Page. No transaction can afterwards commit to
 // this shard at or below the page's resolved timestamp.
 //
-// It fails with SnapshotTooOld if a record that follows After may have been trimmed, unless After is
+// It fails with SnapshotTooOld if a record that follows After has been trimmed, unless After is
 // change.Beginning.
 type ReadChanges struct {
 	Logs  []catalog.ID // without duplicates

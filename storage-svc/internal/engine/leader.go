@@ -209,7 +209,8 @@ type Request interface {
 
 	// Write evaluates the operation as a statement of its transaction, through Table.Writer.
 	Write(ctx context.Context) (*wire.ExecuteReply, error)
-	// WriteWith is Write with a Writer that the Leader has prepared. The request must have a transaction.
+	// WriteWith is Write with a Writer that the Leader has prepared. A request without a transaction
+	// gets an implicit one, which commits at a timestamp.
 	WriteWith(ctx context.Context, w Writer) (*wire.ExecuteReply, error)
 	// UndoWrite rolls that statement back.
 	UndoWrite()

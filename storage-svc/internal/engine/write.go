@@ -23,6 +23,9 @@ type Tx interface {
 	Settled(prefix []byte) (v mvcc.Version, ok bool, err error)
 	// Get returns the newest version, including the transaction's own and pending writes.
 	Get(prefix []byte) (mvcc.Version, error)
+	// Own returns the transaction's own write at a prefix, if there is one. It does not invalidate the
+	// result of Get.
+	Own(prefix []byte) (v mvcc.Version, ok bool, err error)
 	// Put writes a value, encoded by mvcc.AppendValue or a related function, at a prefix. It retains
 	// both slices.
 	Put(prefix, val []byte)
@@ -30,6 +33,8 @@ type Tx interface {
 	Wrote(prefix []byte) bool
 	// Snapshot returns the transaction's snapshot timestamp, or 0 if its isolation level uses none.
 	Snapshot() uint64
+	// TriggerDepth returns the statement's wire.ExecuteRequest.TriggerDepth.
+	TriggerDepth() uint8
 	// Horizon is the timestamp up to which tombstones may have been removed.
 	Horizon() uint64
 	// KeyShares returns the number of KEY SHARE locks that the transaction has taken.

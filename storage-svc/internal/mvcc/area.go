@@ -325,8 +325,8 @@ func Portion(db pebble.Reader, lower, end []byte, size int) (upper []byte, last 
 	return end, true, it.Error()
 }
 
-// Move converts the area's writes in the key range [lower, upper) into row versions and deletes
-// them from the area. db must contain all of the area's writes.
+// Move converts the area's writes in the key range [lower, upper) into row versions and change
+// records, and deletes them from the area. db must contain all of the area's writes.
 func (a *SpillArea) Move(db pebble.Reader, b *pebble.Batch, lower, upper []byte) error {
 	it, err := db.NewIter(&pebble.IterOptions{LowerBound: lower, UpperBound: upper})
 	if err != nil {
@@ -336,7 +336,14 @@ func (a *SpillArea) Move(db pebble.Reader, b *pebble.Batch, lower, upper []byte)
 	c := areaCursor{area: a, iter: it}
 	var key []byte
 	for c.first(); c.valid; c.next() {
-		key = AppendVersion(key[:0], c.prefix, a.Commit)
+		switch {
+		case !IsChange(c.prefix):
+			key = AppendVersion(key[:0], c.prefix, a.Commit)
+		case c.version.Exists():
+			key = AppendCommittedChange(key[:0], c.prefix, c.version.Value, a.Commit)
+		default:
+			continue
+		}
 		if err := b.Set(key, c.version.Value, nil); err != nil {
 			return err
 		}

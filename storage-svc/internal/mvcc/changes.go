@@ -21,7 +21,7 @@ import (
 //	shard(4) log(4) Changes(4) position 0x00
 //
 // The payload is a change.Body in both places. The header alone is the key of the log's trim point,
-// a shared value whose payload is the highest timestamp of which a record has been removed.
+// a shared value whose payload is the position of the last record that has been removed.
 const Changes = change.Index
 
 // IsChange reports whether a prefix or a stored key belongs to a change log.

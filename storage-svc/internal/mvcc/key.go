@@ -19,6 +19,8 @@
 // The version is the bitwise complement of the timestamp, so that the newest version comes first.
 // Unversioned collections (key-value collections and sequences) use the timestamp 0.
 //
+// Change logs have their own form of keys (see Changes).
+//
 // Collection 0 holds the shard's system keys, which have no version (see System).
 //
 // # Values
@@ -30,7 +32,7 @@
 // plan.Owner for a unique-key entry, and the sequence.State for a sequence.
 //
 // Flag 8 marks a shared value, which concerns many vshards, so that a split copies it to both
-// halves. Only unversioned collections have such values.
+// halves. Only unversioned collections and the trim points of change logs have such values.
 //
 // Intents are not stored among the versions. They are in the transaction's prepare record (see
 // package shard), and the leader caches them in memory. The intents of a large transaction are in

@@ -24,6 +24,8 @@ type area struct {
 	tx     *txn // owns the locks until the transaction is decided
 	colls  map[catalog.ID]bool
 	bytes  int64
+	// logBytes is the part of bytes that change records take.
+	logBytes logBytes
 	// indexBytes is the index memory that is still reserved for a committed area. Each converted portion
 	// releases indexBytesPerPortion of it.
 	indexBytes, indexBytesPerPortion int64

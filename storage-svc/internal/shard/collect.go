@@ -167,10 +167,10 @@ const (
 	portionDeletes = 2_000
 )
 
-// skipStateful moves an iterator past the collections of stateful engines. Their keys have no
-// versions, and the engines expire them.
+// skipStateful moves an iterator past change logs and the collections of stateful engines. Their keys
+// have no versions, and are removed by trims or by the engines.
 func (c *collector) skipStateful(it *pebble.Iterator, ok bool) bool {
-	for ok && c.isStateful(it.Key()) {
+	for ok && (mvcc.IsChange(it.Key()) || c.isStateful(it.Key())) {
 		_, upper := mvcc.CollectionSpan(c.s.id, mvcc.CollectionOf(it.Key()))
 		ok = it.SeekGE(mvcc.AppendBare(nil, upper))
 	}

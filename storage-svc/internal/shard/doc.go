@@ -46,6 +46,7 @@
 //	outcomes      outcomes by idempotency key               outcome.go
 //	floors        minimum schema versions                   floor.go
 //	reads         consistent views at a timestamp           read.go query.go view.go follow.go
+//	changeLogs    change logs and their resolved timestamps changes.go change*.go
 //	shadow.Feed   reports stored rows to search indexes     search.go
 //	leases        gateways' leases on sequence values       sequence.go
 //	engineStates  state that engines keep at the leader     enginestate.go enginehost.go enginerequest.go engineview.go

@@ -32,6 +32,7 @@ type eval struct {
 	took   bool
 	waited string
 
+	triggerDepth uint8
 	// indexBytes is the index memory that the writes of an autocommit statement need.
 	indexBytes int64
 
@@ -248,6 +249,24 @@ func (e *eval) Wrote(prefix []byte) bool {
 	e.err = errors.Join(e.err, err)
 	return ok && w.Version.TS == e.tx.statementSequence()
 }
+
+// Own returns the transaction's own write at a prefix.
+func (e *eval) Own(prefix []byte) (mvcc.Version, bool, error) {
+	if e.tx == nil {
+		if w := e.findWrite(prefix); w != nil {
+			return mvcc.Version{Value: w.val, Own: true}, true, nil
+		}
+		return mvcc.Version{}, false, nil
+	}
+	if v, ok := e.tx.getInMemory(prefix); ok || e.tx.area == nil {
+		return v, ok, nil
+	}
+	w, ok, err := e.secondView().SpilledWrite(e.tx.wholeArea(), prefix, false)
+	return w.Version, ok, err
+}
+
+// TriggerDepth returns the trigger depth of the statement's request.
+func (e *eval) TriggerDepth() uint8 { return e.triggerDepth }
 
 // Snapshot returns the transaction's snapshot.
 func (e *eval) Snapshot() uint64 {

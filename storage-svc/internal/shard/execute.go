@@ -96,6 +96,12 @@ func (s *Shard) ExecuteInterruptible(ctx context.Context, req *wire.ExecuteReque
 		return s.backfill(ctx, req, op, sink)
 	case *plan.AwaitShadow:
 		return s.awaitShadow(ctx, req, op, sink)
+	case *plan.ReadChanges:
+		return s.changes.read(ctx, req, op)
+	case *plan.AwaitChanges:
+		return s.changes.await(ctx, req, op)
+	case *plan.TrimChanges:
+		return s.changes.serveTrim(ctx, req, op)
 	case *plan.Prepare:
 		return s.prepared.prepare(ctx, req, op)
 	case *plan.Commit:

@@ -185,6 +185,7 @@ func (ld *leaderState) endRun() {
 	s.engines.endRun()
 	s.prepared.endRun()
 	s.areas.endRun()
+	s.changes.endRun()
 	s.locks.Reset(lost)
 	s.lockManager.close()
 	s.lockManager = newLockManager(s, nil)

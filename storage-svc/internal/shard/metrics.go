@@ -4,6 +4,7 @@ import (
 	"sync/atomic"
 
 	"github.com/prometheus/client_golang/prometheus"
+	"github.com/prometheus/client_golang/prometheus/promauto"
 )
 
 // Metrics holds the counters that all shards of a process share.
@@ -13,6 +14,31 @@ type Metrics struct {
 	Full    atomic.Uint64 // writes rejected because the queue was full
 
 	entries, commands, runsEnded, lockWaits, recovered, collected, sent, installed prometheus.Counter
+
+	logs logMetrics
+}
+
+// logMetrics holds the metrics of change logs and topics.
+type logMetrics struct {
+	bytes                         [2]prometheus.Gauge // by logKind
+	records, heldReads, sizeTrims prometheus.Counter
+}
+
+func newLogMetrics(reg prometheus.Registerer) logMetrics {
+	factory := promauto.With(reg)
+	counter := func(name, help string) prometheus.Counter {
+		return factory.NewCounter(prometheus.CounterOpts{Namespace: "nodedb", Subsystem: "events", Name: name, Help: help})
+	}
+	bytes := factory.NewGaugeVec(prometheus.GaugeOpts{
+		Namespace: "nodedb", Subsystem: "events", Name: "log_bytes",
+		Help: "Uncompressed size of the change logs of tables and of topics in the shards that this process leads, as last measured.",
+	}, []string{"kind"})
+	return logMetrics{
+		bytes:     [...]prometheus.Gauge{tableLogs: bytes.WithLabelValues("table"), topicLogs: bytes.WithLabelValues("topic")},
+		records:   counter("log_records_total", "Change records and messages that this process committed as leader, except those of spilled transactions."),
+		heldReads: counter("log_held_reads_total", "Reads of change logs that a prepared or a large transaction held back."),
+		sizeTrims: counter("log_size_trims_total", "Trims of a change log because of max-change-log or a full disk."),
+	}
 }
 
 // Waiting returns the number of requests, in all shards of the process, that wait for locks, keys
@@ -29,6 +55,7 @@ func NewMetrics(reg prometheus.Registerer) *Metrics {
 		return c
 	}
 	return &Metrics{
+		logs:      newLogMetrics(reg),
 		entries:   counter("entries_total", "Applied Raft log entries that this process evaluated and proposed as leader."),
 		commands:  counter("commands_total", "Commands completed by applied Raft log entries."),
 		runsEnded: counter("runs_ended_total", "Leader epochs that ended because a proposal failed or was dropped."),

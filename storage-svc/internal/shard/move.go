@@ -69,6 +69,7 @@ func (ea *spillAreas) movePart(a *area, from *mvcc.SpillArea, upper []byte, last
 			ea.committed = slices.DeleteFunc(ea.committed, func(b *area) bool { return a == b })
 			s.prepared.intentCount.Add(-1)
 			s.recountIndexBytes()
+			s.changes.recordMoved(a)
 			close(a.removed)
 		})
 	}

@@ -93,6 +93,7 @@ type Config struct {
 	RecordsFor       time.Duration // how long commit records and outcomes are kept
 	SchemaChangeWait time.Duration // how long a schema change waits for older transactions
 	MaxTransaction   int64         // maximum bytes of one transaction in one shard
+	MaxChangeLog     int64         // bytes of table logs, and of topics, that all shards of the node may have
 	WriteOutAt       int64         // size in bytes above which a write buffer is spilled
 	WorkMem          int64         // bytes that one read may hold in memory
 	WriteBehind      bool          // Keyspace writes are buffered before they reach the store.
@@ -107,6 +108,7 @@ func DefaultConfig() Config {
 		RecordsFor:       15 * time.Minute,
 		SchemaChangeWait: 5 * time.Second,
 		MaxTransaction:   1 << 30,
+		MaxChangeLog:     16 << 30,
 		WriteOutAt:       1 << 20,
 		WorkMem:          64 << 20,
 		WriteBehind:      true,

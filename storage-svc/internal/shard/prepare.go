@@ -87,6 +87,7 @@ type prepared struct {
 	minCommit uint64
 	number    uint64 // identifies its intents in preparedTxns.intents
 	writes    []intent
+	logs      []catalog.ID // the change logs of writes
 	vshards   []uint16
 	tx        *txn // owner of the locks
 	applied   bool
@@ -96,6 +97,8 @@ type prepared struct {
 	commit  uint64
 	ending  uint64 // the entry that resolves it, or 0 while it is undecided here
 	asking  bool
+	// endedArea is the spill area that it had when it was decided, or nil.
+	endedArea *area
 	// readableFromIntents is true if the outcome is durable at the primary shard and all writes are versioned and
 	// in memory. A read at a timestamp can then use the intents directly.
 	readableFromIntents bool
@@ -235,6 +238,7 @@ func intentVShard(w intent, vshards []uint16) uint16 {
 func (pt *preparedTxns) add(p *prepared) {
 	pt.prepares.Add(1)
 	pt.byID[p.id] = p
+	p.logs = logsOf(p.writes)
 	for _, w := range p.writes {
 		if w.val != nil {
 			pt.intents.Put(w.prefix, mvcc.Version{Value: w.val, Number: p.number})

@@ -72,6 +72,8 @@ type proposal struct {
 	parts    int      // parts for which Raft has not returned a result
 	orphan   bool     // Its leader epoch ended while it was in flight.
 	cause    error    // Raft's error, for an orphan whose outcome is unknown
+
+	logWrites *logWrites // nil unless it changes a change log
 }
 
 // command is a request's wait for an entry.
@@ -141,6 +143,10 @@ func (pr *proposer) setQuiet(e *proposal, prefix, val []byte) {
 // addKeyWrite adds a versioned or unversioned write of a collection's key to e. ts is the commit timestamp.
 // Caller holds Shard.mu.
 func (pr *proposer) addKeyWrite(e *proposal, prefix, val []byte, ts uint64, versioned bool) {
+	if mvcc.IsChange(prefix) {
+		pr.addChange(e, prefix, val, ts)
+		return
+	}
 	if mvcc.Shared(val) {
 		pr.setStamped(e, prefix, val)
 		return

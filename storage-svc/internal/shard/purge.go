@@ -105,6 +105,7 @@ func (cl *cleaner) tryPurge(req *wire.ExecuteRequest, lower, upper []byte, build
 	}
 	s.engines.forgetCollection(mvcc.CollectionOf(lower))
 	s.proposer.deleteRange(ent, mvcc.AppendBare(nil, lower), mvcc.AppendBare(nil, upper))
+	ent.then = append(ent.then, s.changes.recordShrinking) // The collection may be a topic.
 	cmd := newCommand()
 	s.proposer.submit(ent, cmd)
 	return cmd, nil, nil

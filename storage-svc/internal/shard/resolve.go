@@ -20,6 +20,7 @@ func (pt *preparedTxns) applyOutcome(ent *proposal, p *prepared, commit uint64) 
 	if p.ending != 0 {
 		return
 	}
+	s.changes.recordOutcome(p)
 	p.outcome, p.commit = wire.Aborted, 0
 	if commit != 0 {
 		p.outcome, p.commit = wire.Committed, commit

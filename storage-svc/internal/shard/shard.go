@@ -58,6 +58,7 @@ type Shard struct {
 	outcomes    outcomes
 	floors      floors
 	reads       reads
+	changes     changeLogs
 	leases      leases
 	statistics  statistics
 	drain       drain
@@ -84,6 +85,7 @@ func newShard(id uint32, o Options) *Shard {
 	s.outcomes = outcomes{s: s, last: map[[16]byte]lastOutcome{}}
 	s.floors = floors{s: s, of: map[catalog.ID]uint32{}}
 	s.reads = reads{s: s}
+	s.changes = changeLogs{s: s, waiters: map[catalog.ID]map[*logWaiter]struct{}{}, sizes: logSizes{measuring: make(chan struct{}, 1)}}
 	s.leases = leases{s: s, bySequence: map[catalog.ID]*sequence.Leases{}}
 	s.statistics = statistics{s: s}
 	s.drain = drain{s: s}

@@ -97,6 +97,9 @@ func (ea *spillAreas) writeOut(tx *txn, ent *proposal) {
 		ent.data = entry.AppendSet(ent.data, ea.key, ea.val)
 		s.proposer.countGrowth(ent, before)
 		a.bytes += int64(len(ea.key) + len(ea.val))
+		if mvcc.IsChange(prefix) && v.Exists() {
+			a.logBytes.addRecord(ea.key, v.Value)
+		}
 		a.latest = max(a.latest, mvcc.Statement(v.TS))
 		a.colls[mvcc.CollectionOf(prefix)] = true
 	}

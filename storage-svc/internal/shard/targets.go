@@ -118,7 +118,7 @@ func (st *statement) evalTargets(ctx context.Context, n int, do func(e *eval, i 
 		w, err := func() (w *locktable.Waiter[*txn], err error) {
 			s.mu.Lock()
 			defer s.mu.Unlock()
-			e := eval{s: s, tx: st.tx, waited: waited}
+			e := eval{s: s, tx: st.tx, waited: waited, triggerDepth: st.req.TriggerDepth}
 			defer func() { err = errors.Join(err, e.close()) }()
 			if st.tx.lost || !s.lead.ready {
 				return nil, st.lostTxn()

@@ -37,8 +37,15 @@ func (s *Shard) executeWrite(ctx context.Context, req *wire.ExecuteRequest, sink
 
 // newStatement prepares an operation of a request for evaluation.
 func (s *Shard) newStatement(ctx context.Context, req *wire.ExecuteRequest, op plan.Op) (*statement, error) {
-	if b, ok := op.(*plan.Bundle); ok {
-		return s.bundleStatements(ctx, req, b)
+	switch op := op.(type) {
+	case *plan.Bundle:
+		return s.bundleStatements(ctx, req, op)
+	case *plan.WriteMarkers:
+		return s.markerStatement(req, op)
+	case *plan.Publish:
+		if err := s.changes.admitMessages(ctx); err != nil {
+			return nil, err
+		}
 	}
 	about := op.About()
 	if err := s.checkDiskSpace(about.Class); err != nil && op.Kind() != plan.KindKeyspaceLend { // Deletes begin with this operation.
@@ -198,7 +205,7 @@ func (st *statement) evaluate(fresh uint64) (reply *wire.ExecuteReply, cmd *comm
 		}
 	}
 	s.stamps.recordIssued(fresh)
-	e := eval{s: s}
+	e := eval{s: s, triggerDepth: st.req.TriggerDepth}
 	defer func() { err = errors.Join(err, e.close()) }()
 	for part := st; part != nil; part = part.next {
 		for i := range part.w.Targets() {

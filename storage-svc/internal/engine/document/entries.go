@@ -37,6 +37,11 @@ func (w *writer) putRow(tx engine.Tx, prefix, pk []byte, vshard uint16, old *mvc
 			return err
 		}
 	}
+	if w.capture != nil {
+		if err := w.capture.writeRecord(tx, pk, vshard, imageOf(old), image{true, tuple}); err != nil {
+			return err
+		}
+	}
 	tx.Put(prefix, mvcc.AppendValue(make([]byte, 0, 3+len(tuple)), vshard, tuple))
 	if w.returns != nil {
 		return w.addReturningRow(prefix, vshard, tuple)
@@ -67,6 +72,11 @@ func (w *writer) removeRow(tx engine.Tx, prefix, pk []byte, vshard uint16, v mvc
 			return err
 		}
 		if err := w.updateIndexEntries(tx, pk, vshard, w.old, nil); err != nil {
+			return err
+		}
+	}
+	if w.capture != nil {
+		if err := w.capture.writeRecord(tx, pk, vshard, imageOf(&v), image{}); err != nil {
 			return err
 		}
 	}

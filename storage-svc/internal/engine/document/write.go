@@ -21,6 +21,7 @@ type writer struct {
 	result  engine.Result
 	claimed int        // the size of result.Claims in bytes
 	returns *projector // for RETURNING, or nil
+	capture *capturer  // nil unless the table's changes are captured
 
 	table  *Table
 	op     plan.Op
@@ -66,7 +67,7 @@ var _ engine.RowWriter = (*writer)(nil)
 // Writer prepares op, which is a write or a locking read.
 func (t *Table) Writer(op plan.Op, shard uint32, c *expr.Ctx, now int64) (engine.Writer, error) {
 	a := op.About()
-	w := &writer{table: t, op: op, shard: shard, ctx: c, now: now, write: a.Write, keys: a.Keys}
+	w := &writer{table: t, op: op, shard: shard, ctx: c, now: now, write: a.Write, keys: a.Keys, capture: t.newCapturer(shard, c)}
 	src, ret := a.Source, a.Returning
 	var err error
 	switch {

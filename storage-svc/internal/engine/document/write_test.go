@@ -39,6 +39,12 @@ func (m *memory) Get(prefix []byte) (mvcc.Version, error) {
 	return mvcc.Version{TS: m.ts, Value: m.vals[string(prefix)]}, nil
 }
 
+func (m *memory) TriggerDepth() uint8 { return 0 }
+
+func (m *memory) Own(prefix []byte) (mvcc.Version, bool, error) {
+	return mvcc.Version{Value: m.vals[string(prefix)], Own: true}, m.wrote[string(prefix)], nil
+}
+
 func (m *memory) Put(prefix, val []byte) {
 	m.vals[string(prefix)], m.wrote[string(prefix)] = val, true
 }

@@ -8,6 +8,7 @@ import (
 	"nodedb.internal/storage-svc/internal/engine/kv"
 	"nodedb.internal/storage-svc/internal/engine/sequence"
 	"nodedb.internal/storage-svc/internal/engine/series"
+	"nodedb.internal/storage-svc/internal/engine/topic"
 )
 
 // all lists the engines. The first one also handles collections that no engine stores, such as
@@ -18,4 +19,5 @@ var all = []engine.Engine{
 	keyspace.Engine{},
 	sequence.Engine{},
 	series.Engine{},
+	topic.Engine{},
 }
