@@ -6,6 +6,7 @@ import (
 	"nodedb.internal/gateway-svc/internal/event"
 	"nodedb.internal/gateway-svc/internal/executor"
 	"nodedb.internal/gateway-svc/internal/retention"
+	"nodedb.internal/gateway-svc/internal/schedule"
 	"nodedb.internal/gateway-svc/internal/txn"
 	"nodedb.internal/services/base/clock"
 	"nodedb.internal/services/base/lifecycle"
@@ -27,6 +28,8 @@ func taskSources(d taskDeps) []event.Source {
 	series := &retention.Enforcer{Router: d.coordinator.Router(), Registries: d.env.Registries(), Clock: clock.Now, Timestamp: d.coordinator.Timestamp}
 	return []event.Source{
 		series.Source(),
+		retention.TableSource(d.env.Catalog().Current),
+		schedule.Source(d.server.RunScript),
 	}
 }
 

@@ -19,6 +19,11 @@ type Tx interface {
 	// ExecInternal is like Exec, but runs as a superuser and can use the schema nodedb_events. The SQL
 	// must not contain text from users.
 	ExecInternal(sql string, params ...value.Value) ([][]value.Value, int64, error)
+	// ExecScript runs one or more statements as the transaction's role, and discards their rows. It returns
+	// the number of rows that the last one has returned or written.
+	ExecScript(sql string) (int64, error)
+	// TryLockTask takes the lock of a task until the transaction ends, unless another holds it.
+	TryLockTask(id catalog.ID) (bool, error)
 	// Call calls a function that returns one value, or a procedure.
 	Call(id catalog.ID, args ...value.Value) (value.Value, error)
 	// CallTrigger calls a trigger function for an event.

@@ -12,6 +12,12 @@ import (
 // moved the cursor meanwhile. The step has had no effect.
 var ErrOutdated = dberr.New(dberr.SerializationFailure, "could not serialize access: the background task was changed concurrently")
 
+// IsOutdated reports whether err is ErrOutdated, and not just an error with the same code.
+func IsOutdated(err error) bool {
+	e, ok := dberr.As(err)
+	return ok && e.Message == ErrOutdated.Message
+}
+
 // stoppedError means that the cursor says that the task is paused or lost.
 type stoppedError struct{ cause error }
 

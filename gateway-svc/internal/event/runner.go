@@ -91,10 +91,10 @@ func (r *Runner) reconcileWorkers(ctx context.Context, snap *catalog.Snapshot, r
 		tasks := source.Tasks(snap)
 		r.metrics.tasks.WithLabelValues(source.Kind).Set(float64(len(tasks)))
 		for _, task := range tasks {
-			if task.Paused || task.Step == nil {
+			key := Key{source.Kind, task.ID}
+			if task.Paused || task.Step == nil || r.workers[key] != nil {
 				continue
 			}
-			key := Key{source.Kind, task.ID}
 			if w := old[key]; w != nil && !w.task.restartsAs(&task) {
 				r.workers[key] = w
 				delete(old, key)

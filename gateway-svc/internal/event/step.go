@@ -24,6 +24,9 @@ func (r *Runner) NewStep(kind string, task Task) *Step {
 	return &Step{r: r, key: Key{kind, task.ID}, task: task}
 }
 
+// Clock returns the time on the gateway's clock.
+func (s *Step) Clock() time.Time { return s.r.deps.Clock() }
+
 // Now returns the earlier of the gateway's clock and the timestamp oracle, so that a single clock that
 // is ahead cannot make work due early.
 func (s *Step) Now(ctx context.Context) (time.Time, error) {
@@ -62,7 +65,7 @@ func (s *Step) Transact(ctx context.Context, work func(tx Tx, c *Cursor) error) 
 // TransactLockingLast is like Transact, but locks the cursor only after work has returned, and fails
 // with ErrOutdated if the cursor has changed by then. Statements that alter or drop the task therefore
 // need not wait for work that takes long. Two gateways can run work at the same time, but only one of
-// them can commit a change of the cursor.
+// them can commit a change of the cursor. work itself may alter or drop the task.
 func (s *Step) TransactLockingLast(ctx context.Context, work func(tx Tx, c *Cursor) error) error {
 	return s.transact(ctx, selectCursor, work)
 }
@@ -82,18 +85,55 @@ func (s *Step) transact(ctx context.Context, query string, work func(Tx, *Cursor
 			return err
 		}
 		if query != lockCursor {
-			switch now, err := readCursor(tx, lockCursor, s.key); {
-			case err != nil:
+			now, err := s.lockUnchanged(ctx, tx, old)
+			if now == nil {
 				return err
-			case now == nil || now.version > s.task.Version || now.Position != old.Position:
-				return ErrOutdated
 			}
+			next.version = max(next.version, now.version)
 		}
 		if next.Cursor == old.Cursor {
 			return nil
 		}
 		return writeCursor(tx, updateCursor, s.key, &next)
 	})
+}
+
+// lockUnchanged locks the cursor, and fails with ErrOutdated if another transaction has changed it since it
+// was old. It returns nil if tx itself has dropped the task.
+func (s *Step) lockUnchanged(ctx context.Context, tx Tx, old *storedCursor) (*storedCursor, error) {
+	now, err := readCursor(tx, lockCursor, s.key)
+	if err != nil {
+		return nil, err
+	}
+	committed := now
+	if now == nil || now.version > s.task.Version { // Only another transaction can tell who has done that.
+		err = s.runAsOwner(ctx, func(other Tx) (err error) {
+			committed, err = readCursor(other, selectCursor, s.key)
+			return err
+		})
+	}
+	switch {
+	case err != nil:
+		return nil, err
+	case committed == nil || committed.version > s.task.Version || committed.Position != old.Position:
+		return nil, ErrOutdated
+	}
+	return now, nil
+}
+
+// Exclusively calls work while it holds the task's lock, and returns false if another step holds it. A
+// gateway that stops responding loses the lock without knowing it, so work must still use the cursor.
+func (s *Step) Exclusively(ctx context.Context, work func() error) (locked bool, err error) {
+	failed := s.runAsOwner(ctx, func(tx Tx) (failed error) {
+		if locked, failed = tx.TryLockTask(s.key.ID); locked {
+			err = work()
+		}
+		return failed
+	})
+	if !locked {
+		return false, failed
+	}
+	return true, err
 }
 
 // readRunnable reads the cursor, and fails unless this version of the task may run.

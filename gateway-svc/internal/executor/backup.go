@@ -28,6 +28,7 @@ func (x *execution) runBackup(ctx context.Context, s *ast.Backup) error {
 	if x.block != nil && !x.block.implicit {
 		return dberr.New(dberr.ActiveTransaction, "BACKUP and RESTORE cannot run inside a transaction block")
 	}
+	x.restoresTasks = s.Restore
 	deps := &x.g.deps
 	runner := backup.Runner{Catalog: deps.Catalog, Coordinator: deps.Coordinator, Sequences: backupSequences{deps.Sequences}, RunCommands: x.g.keyspaces.Restore}
 	tag, err := runner.Run(ctx, backupSession{x}, s, x.req.Params)

@@ -157,6 +157,8 @@ type execution struct {
 	sets   bool // the statement has had an effect that a rollback does not undo, so it must not be retried
 	// definesTasks is set while the statement may create the first background task.
 	definesTasks bool
+	// restoresTasks is set while the statement creates objects from a backup.
+	restoresTasks bool
 	statementState
 
 	// runner is nil until the statement needs a routine. output is set while it can call one.

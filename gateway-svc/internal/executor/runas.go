@@ -13,6 +13,7 @@ import (
 	"nodedb.internal/services/schema/plan"
 	"nodedb.internal/services/sql/expr"
 	"nodedb.internal/services/sql/expr/fn"
+	"nodedb.internal/services/sql/lock"
 	"nodedb.internal/services/sql/value"
 )
 
@@ -122,6 +123,29 @@ func (tx *Tx) Exec(text string, params ...value.Value) (rows [][]value.Value, co
 		rows = append(rows, res.Row(nil, i))
 	}
 	return rows, res.Count, err
+}
+
+// ExecScript runs one or more statements and discards their rows. It returns the number of rows that the
+// last one has returned or written.
+func (tx *Tx) ExecScript(text string) (count int64, err error) {
+	vars, res := &interp.Variables{}, interp.NewResult(0, nil)
+	err = tx.run(func(*expr.Ctx) error {
+		s, err := tx.r.Prepare(&interp.Query{Text: text, Program: serverProgram}, vars)
+		if err != nil {
+			return err
+		}
+		return s.Run(vars, res)
+	})
+	return res.Count, err
+}
+
+// TryLockTask takes the lock of a background task until the transaction ends, unless another holds it.
+func (tx *Tx) TryLockTask(id catalog.ID) (locked bool, err error) {
+	err = tx.run(func(c *expr.Ctx) (err error) {
+		locked, err = tx.r.x.view.Lock(c.Context, lock.Key{Space: lock.Task, Number: uint64(id)}, lock.Exclusive, true, true)
+		return err
+	})
+	return locked, err
 }
 
 // ExecInternal is like Exec, but runs as the first superuser and can use the schema nodedb_events. It

@@ -61,6 +61,7 @@ func statementHandlers() []statementHandler {
 		// Inspection and maintenance.
 		handler[*ast.ShowObjects]{run: (*execution).showObjects, columns: objectColumns, effect: noEffect},
 		handler[*ast.Describe]{run: (*execution).describeTable, columns: fixedColumns[*ast.Describe](describeColumns), effect: noEffect},
+		handler[*ast.ShowSchedules]{run: (*execution).showSchedules, columns: fixedColumns[*ast.ShowSchedules](scheduleColumns), effect: noEffect},
 		handler[*ast.Vacuum]{run: (*execution).runVacuum},
 		handler[*ast.Analyze]{run: func(x *execution, ctx context.Context, s *ast.Analyze) error {
 			return x.runAnalyze(ctx, "ANALYZE", s.Tables)

@@ -31,23 +31,31 @@ func (x *execution) defineTasks(ctx context.Context, do func() error) error {
 // syncCursors writes and deletes the cursors of the tasks that the statement has changed since it saw
 // the catalog before.
 func (x *execution) syncCursors(ctx context.Context, before *catalog.Snapshot) error {
-	if x.g.tasks == nil || x.view.internal || !x.definesTasks && !event.HasTables(x.view.snap) {
+	if x.g.tasks == nil || x.view.internal || !x.definesTasks && !x.restoresTasks && !event.HasTables(x.view.snap) {
 		return nil
 	}
-	changes, err := x.g.tasks.ChangedTasks(before, x.view.snap, event.Created)
+	ifNew := event.Created
+	if x.restoresTasks {
+		ifNew = event.Restored
+	}
+	changes, err := x.g.tasks.ChangedTasks(before, x.view.snap, ifNew)
 	if err != nil || len(changes) == 0 {
+		return err
+	}
+	if err := x.g.tasks.CreateTables(ctx); err != nil {
 		return err
 	}
 	sync := func(tx *Tx) error { return x.g.tasks.SyncCursors(tx, changes) }
 	if x.block != nil {
 		return x.withTx(ctx, sync)
 	}
-	// The change has already committed. It has dropped a task together with another object, so a
-	// failure only leaves rows that nothing reads.
-	if err := x.g.RunAs(ctx, x.view.User(), sync); err != nil {
+	// The change has already committed. Unless it is part of a restore, it has dropped a task together
+	// with another object, so a failure only leaves rows that nothing reads.
+	if err = x.g.RunAs(ctx, x.view.User(), sync); err != nil && !x.restoresTasks {
 		x.g.log.Warn("cannot update the cursors of background tasks", "error", err)
+		return nil
 	}
-	return nil
+	return err
 }
 
 // QueryEventTables reads the committed rows of the schema nodedb_events for a system view.

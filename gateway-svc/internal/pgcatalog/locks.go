@@ -24,7 +24,7 @@ func lockRows(m *rowGenerator) error {
 	}
 	shown := map[lock.Request]bool{}
 	for _, c := range all {
-		if c.ID, c.Implicit = 0, false; shown[c] {
+		if c.ID, c.Implicit = 0, false; shown[c] || c.Key.Space == lock.Task {
 			continue
 		}
 		shown[c] = true

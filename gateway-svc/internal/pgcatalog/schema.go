@@ -92,7 +92,9 @@ func readSchema() *Schema {
 		t.of = s
 		s.tables[[2]string{t.schema, t.name}] = t
 		s.byID[t.id] = t
-		s.list = append(s.list, t)
+		if t.schema != catalog.CronExtension { // The planner finds these in the schema of the extension.
+			s.list = append(s.list, t)
+		}
 	}
 	for name, rows := range readRows() {
 		t := s.mustTable(name)

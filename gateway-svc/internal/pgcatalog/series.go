@@ -30,23 +30,6 @@ func seriesCollections(m *rowGenerator) error {
 	return nil
 }
 
-// retentionPolicies generates the rows of nodedb_retention_policies.
-func retentionPolicies(m *rowGenerator) error {
-	for _, c := range m.timeSeries() {
-		if c.Retention == nil {
-			continue
-		}
-		err := m.emitRow(cols{
-			"relid": uint32(c.ID), "schema_name": c.Schema, "collection_name": c.Name,
-			"policy_name": c.Retention.Name, "drop_after": c.Retention.Interval(), "paused": c.Retention.Paused,
-		})
-		if err != nil {
-			return err
-		}
-	}
-	return nil
-}
-
 // seriesColumns generates the rows of nodedb_series_columns.
 func seriesColumns(m *rowGenerator) error {
 	for _, c := range m.timeSeries() {

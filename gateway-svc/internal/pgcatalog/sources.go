@@ -26,6 +26,8 @@ func liveSources() map[string]source {
 	return map[string]source{
 		"nodedb_index_memory":           indexMemory,
 		"nodedb_retention_policies":     retentionPolicies,
+		"nodedb_schedule_runs":          scheduleRuns,
+		"nodedb_schedules":              schedules,
 		"nodedb_series":                 seriesCollections,
 		"nodedb_series_columns":         seriesColumns,
 		"nodedb_sessions":               sessionLocations,
@@ -82,6 +84,9 @@ func liveSources() map[string]source {
 		"pg_trigger":                    generateTriggers,
 		"pg_user":                       generateUsers,
 		"pg_views":                      generateViews,
+
+		"pg_cron.job":             cronJobs,
+		"pg_cron.job_run_details": cronRuns,
 
 		"information_schema.check_constraints":               infoChecks,
 		"information_schema.collations":                      infoCollations,

@@ -59,6 +59,8 @@ type binder struct {
 	env *value.Env
 	// showsKept becomes Prepared.ReadsSessionObjects.
 	showsKept bool
+	// callsCron is set if the statement calls a function of pg_cron, which runs DDL inside it.
+	callsCron bool
 	// callsOnce becomes Prepared.Once.
 	callsOnce bool
 	routines  routineCalls
@@ -356,6 +358,9 @@ func (b *binder) lookupRelation(n *ast.Name) (*catalog.Collection, physical.Virt
 		if err := b.needSchema(schema, n.Pos()); err != nil {
 			return nil, nil, "", err
 		}
+		if v := b.cronTable(schema, n.Name); v != nil {
+			return nil, v, schema, nil
+		}
 		c := b.lookupIn(schema, n.Name)
 		if c == nil {
 			return nil, nil, "", b.Snapshot.Rewriting(schema, n.Name)
@@ -376,6 +381,9 @@ func (b *binder) lookupRelation(n *ast.Name) (*catalog.Collection, physical.Virt
 			if v := b.Virtual.VirtualTable(s, n.Name); v != nil {
 				return nil, v, s, nil
 			}
+		}
+		if v := b.cronTable(s, n.Name); v != nil {
+			return nil, v, s, nil
 		}
 		if c := b.lookupIn(s, n.Name); c != nil && c != b.unseen {
 			return c, nil, s, nil

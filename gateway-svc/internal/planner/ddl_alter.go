@@ -266,6 +266,10 @@ func (b *binder) dropColumn(p *physical.Prepared, c *catalog.Collection, col *ca
 		b.dropDefaults(p, gone)
 		b.dropViewsOf(p, c, col)
 		b.dropColumnTriggers(p, c, col.ID)
+		if c.Retention != nil && c.Retention.Column == col.ID {
+			noticeCascades(p, []string{"retention policy " + c.Retention.Name + " on table " + expr.QuoteIdent(c.Name)})
+			out = append(out, catalog.Action{DropRetention: true})
+		}
 		noticeCascades(p, b.dropPolicies(nil, func(p *catalog.Policy) bool { return p.Uses(c.ID, col.ID) }))
 		b.dropForeignKeys(p, func(r catalog.Reference) bool { return r.Key.Parent == c.ID && slices.Contains(r.Key.To, col.ID) })
 	}

@@ -44,7 +44,11 @@ func (b *binder) planCreateExtension(p *physical.Prepared, q *ast.CreateExtensio
 		return b.errorf(-1, dberr.InvalidParameterValue, "extension \"%s\" has no installation script nor update path for version \"%s\"", q.Name, q.Version)
 	}
 	e := &catalog.Extension{Name: q.Name, Schema: q.Schema, Owner: b.User, Comment: known.Comment}
-	if e.Schema != "pg_catalog" {
+	if q.Name == catalog.CronExtension {
+		if e.Schema, err = catalog.CronSchema, b.planCronSchema(p, q.Schema); err != nil {
+			return err
+		}
+	} else if e.Schema != "pg_catalog" {
 		if e.Schema, err = b.creationSchema(&ast.Name{At: -1, Schema: q.Schema, Name: q.Name}); err != nil {
 			return err
 		}
@@ -134,6 +138,9 @@ func (b *binder) removeExtensions(p *physical.Prepared, names []string, gone []c
 	noticeCascades(p, lost)
 	if ids := b.dropViews(p, dropped, views...); ids != nil {
 		p.Changes = append(p.Changes, &catalog.Change{DropCollections: &catalog.DropCollections{IDs: ids}})
+	}
+	if slices.Contains(names, catalog.CronExtension) {
+		b.dropCronJobs(p)
 	}
 	for _, name := range names {
 		p.Changes = append(p.Changes, &catalog.Change{Record: new(catalog.Extensions.Drop(name))})
@@ -270,6 +277,8 @@ func (b *binder) checkCallable(e *ast.Func) error {
 	case there == nil:
 		return missing.WithHint("It is provided by an extension. Run CREATE EXTENSION %s.", expr.QuoteIdent(of.Name))
 	case e.Schema != "" && e.Schema != there.Schema:
+		return missing
+	case e.Schema == "" && of.Name == catalog.CronExtension && !slices.Contains(b.SearchPath, there.Schema): // Its names are common words.
 		return missing
 	case !expr.Known(e.Name):
 		return b.unsupportedError(e.Pos(), "function %s of extension \"%s\" is not supported", e.Name, of.Name)

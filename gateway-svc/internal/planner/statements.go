@@ -55,6 +55,9 @@ func init() {
 	registerPlanner((*binder).planCreateRetentionPolicy)
 	registerPlanner((*binder).planAlterRetentionPolicy)
 	registerPlanner((*binder).planDropRetentionPolicy)
+	registerPlanner((*binder).planCreateSchedule)
+	registerPlanner((*binder).planAlterSchedule)
+	registerPlanner((*binder).planDropSchedule)
 
 	registerPlanner((*binder).planCreateEnum)
 	registerPlanner((*binder).planCreateComposite)

@@ -1,7 +1,9 @@
-// Package retention enforces the retention policies of time-series collections.
+// Package retention enforces the retention policies of tables and time-series collections. Each active
+// policy is a background task of package event.
 //
-// Each active policy is a background task of package event. Its step asks every shard to drop the
-// slices that ended before the retention period began. Three rules keep it from deleting too much:
+// For a table, a step runs an ordinary DELETE of one batch of rows as the table's owner. For a time-series
+// collection, it asks every shard to drop the slices that ended before the retention period began. Three
+// rules keep a step from deleting too much:
 //
 //   - It uses only committed policies, so a change that is rolled back deletes nothing.
 //   - Its request carries the version of the collection. Shards refuse it once the policy has changed,
@@ -49,6 +51,9 @@ func (e *Enforcer) listTasks(snap *catalog.Snapshot) []event.Task {
 		c := snap.Collection(id)
 		if c == nil || c.Retention == nil {
 			continue // The registry is newer than snap, so the tasks will be listed again.
+		}
+		if c.Series == nil {
+			continue
 		}
 		period := time.Duration(c.Retention.DropAfter) * time.Second
 		tasks = append(tasks, event.Task{

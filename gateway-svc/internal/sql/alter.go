@@ -68,6 +68,9 @@ func (p *parser) parseAlter() ast.Stmt {
 		if p.acceptPropertyGraph() {
 			return p.alterGraph(at)
 		}
+		if p.acceptWord("schedule") {
+			return p.alterSchedule(at)
+		}
 		if p.acceptRetentionPolicy() {
 			return p.alterRetentionPolicy(at)
 		}

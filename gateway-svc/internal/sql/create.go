@@ -112,6 +112,9 @@ func (p *parser) parsePersistence() ast.Persistence {
 
 // createReplaceable reads what may follow CREATE OR REPLACE.
 func (p *parser) createReplaceable(at ast.At) ast.Stmt {
+	if p.acceptWord("schedule") {
+		return p.createSchedule(at, true)
+	}
 	persistence := p.parsePersistence()
 	switch p.k {
 	case kwView, kwRecursive:
@@ -181,6 +184,9 @@ func (p *parser) createNodeDBObject(at ast.At) ast.Stmt {
 	if p.acceptWord("alert") {
 		return p.createAlert(at)
 	}
+	if p.acceptWord("schedule") {
+		return p.createSchedule(at, false)
+	}
 	if p.acceptRetentionPolicy() {
 		return p.createRetentionPolicy(at)
 	}
@@ -195,7 +201,7 @@ func (p *parser) createNodeDBObject(at ast.At) ast.Stmt {
 		return p.createTable(at, ast.Permanent, true)
 	case "timeseries":
 		return p.createTimeSeries(at)
-	case "topic", "schedule":
+	case "topic":
 		return p.unsupportedBody(at, "CREATE "+joinUpper(t.str))
 	}
 	for _, pair := range [...][2]string{{"vector", "index"}, {"search", "index"}, {"change", "stream"},

@@ -75,13 +75,16 @@ func (p *parser) dropNodeDBObject(at ast.At) ast.Stmt {
 	if s := p.dropLogin(at); s != nil {
 		return s
 	}
+	if p.acceptWord("schedule") {
+		return p.dropSchedule(at)
+	}
 	if p.acceptRetentionPolicy() {
 		return p.dropRetentionPolicy(at)
 	}
 	t := p.tok()
 	if !t.quoted && p.k.isLabel() {
 		switch t.str {
-		case "topic", "schedule":
+		case "topic":
 			return p.skipUnsupported(at, "DROP "+joinUpper(t.str))
 		case "vector", "search", "change", "consumer":
 			if p.peek(1).isLabel() {

@@ -11,6 +11,10 @@ func (p *parser) acceptRetentionPolicy() bool {
 func (p *parser) createRetentionPolicy(at ast.At) ast.Stmt {
 	s := &ast.CreateRetentionPolicy{At: at, IfNotExists: p.ifNotExists()}
 	s.Name, s.Table = p.policyName()
+	if p.accept('(') {
+		s.Column = p.colID()
+		p.expect(')')
+	}
 	s.DropAfter = p.dropAfter()
 	return s
 }

@@ -320,6 +320,9 @@ func (p *parser) parseShow() ast.Stmt {
 		p.next()
 		return &ast.ShowSchemaJobs{At: at}
 	}
+	if s := p.showSchedules(at); s != nil {
+		return s
+	}
 	if s := p.showAudit(at); s != nil {
 		return s
 	}

@@ -200,7 +200,7 @@ func (p *parser) unsupportedBody(at ast.At, name string) ast.Stmt {
 	for p.failed == nil {
 		switch p.k {
 		case kwBegin:
-			if open > 0 || p.peek(1) == kwAtomic || strings.Contains(name, "TRIGGER") || strings.Contains(name, "SCHEDULE") {
+			if open > 0 || p.peek(1) == kwAtomic || strings.Contains(name, "TRIGGER") {
 				open++
 			}
 		case kwCase:

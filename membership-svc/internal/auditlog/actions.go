@@ -70,6 +70,8 @@ func (n *names) nameOfRecord(r catalog.Record) string {
 		return v.Kind() + " " + v.Schema + "." + v.Name
 	case *catalog.Type:
 		return "type " + v.Schema + "." + v.Name
+	case *catalog.Schedule:
+		return "schedule " + v.Label()
 	case *catalog.User:
 		return "role " + v.Name
 	case *catalog.Membership:

@@ -211,6 +211,7 @@ func TestEveryKindIsKept(t *testing.T) {
 		catalog.Nodes.Put(&catalog.Node{Name: "n1", Role: catalog.RoleAll}),
 		catalog.Previous.Put(collection(16384, 1)),
 		catalog.Routines.Put(&catalog.Routine{ID: catalog.RoutineID(16393), Name: "f", Kind: catalog.Function}),
+		catalog.Schedules.Put(&catalog.Schedule{ID: 16420, Name: "nightly"}),
 		catalog.Schemas.Put(&catalog.Schema{ID: 16385, Name: "s"}),
 		catalog.Settings.Put(&catalog.Setting{Name: "a", Value: "b"}),
 		catalog.ShardMap.Put(new(catalog.EvenShards(2, "n1"))),

@@ -94,7 +94,7 @@ func (b *changeBuilder) prepareAction(n *catalog.Collection, a *catalog.Action) 
 	if err := n.CheckAction(a); err != nil {
 		return err
 	}
-	if err := checkRetention(n, a.SetRetention); err != nil {
+	if err := prepareRetention(n, a); err != nil {
 		return err
 	}
 	if err := prepareKeyspace(a); err != nil {

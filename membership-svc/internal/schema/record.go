@@ -19,6 +19,7 @@ var rules = map[string]func(b *changeBuilder, r catalog.Record) error{
 	catalog.Types.Name():      newRule(catalog.Types, (*changeBuilder).putType, (*changeBuilder).dropType),
 	catalog.Routines.Name():   newRule(catalog.Routines, (*changeBuilder).putRoutine, (*changeBuilder).dropRoutine),
 	catalog.Extensions.Name(): newRule(catalog.Extensions, (*changeBuilder).putExtension, (*changeBuilder).dropExtension),
+	catalog.Schedules.Name():  newRule(catalog.Schedules, (*changeBuilder).putSchedule, (*changeBuilder).dropSchedule),
 
 	catalog.APIKeys.Name():    newRule(catalog.APIKeys, (*changeBuilder).putKey, (*changeBuilder).hasKey),
 	catalog.Denials.Name():    newRule(catalog.Denials, (*changeBuilder).putDenial, (*changeBuilder).dropDenial),

@@ -105,6 +105,8 @@ func (j *Authorizer) authorizeRecord(r *catalog.Record) error {
 		return j.putRoutine(v)
 	case *catalog.Extension:
 		return j.putExtension(v)
+	case *catalog.Schedule:
+		return j.putSchedule(v)
 	case *catalog.Setting:
 		return j.putSetting(v.Name)
 	case nil:
@@ -115,6 +117,8 @@ func (j *Authorizer) authorizeRecord(r *catalog.Record) error {
 			return j.dropType(catalog.Types.Get(j.snap, r.Key))
 		case catalog.Routines.Name():
 			return j.dropRoutine(catalog.Routines.Get(j.snap, r.Key))
+		case catalog.Schedules.Name():
+			return j.mayDropSchedule(catalog.Schedules.Get(j.snap, r.Key))
 		case catalog.Extensions.Name():
 			return j.dropExtension(catalog.Extensions.Get(j.snap, r.Key))
 		}

@@ -14,7 +14,7 @@ func Narrows(before, after *catalog.Snapshot) bool {
 	return slices.ContainsFunc(catalog.Changes(before, after), func(r catalog.Record) bool {
 		old := before.Now(&r).Value
 		switch r.Kind {
-		case catalog.Previous.Name(), catalog.Extensions.Name(), catalog.ChangeLogs.Name():
+		case catalog.Previous.Name(), catalog.Extensions.Name(), catalog.Schedules.Name(), catalog.ChangeLogs.Name():
 			return false
 		case catalog.Users.Name(), catalog.Routines.Name():
 			return old != nil

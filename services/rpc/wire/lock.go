@@ -55,7 +55,7 @@ func PackLockRequests(claims []lock.Request) []byte {
 func UnpackLockRequests(p []byte) ([]lock.Request, error) {
 	return unpackList(p, 10, func(r *reader) lock.Request {
 		return lock.Request{
-			ID: r.Uvarint(), Key: lock.Key{Space: lock.Space(r.UpTo(uint64(lock.Gateway))), Number: r.Uvarint()},
+			ID: r.Uvarint(), Key: lock.Key{Space: lock.Space(r.UpTo(uint64(lock.Task))), Number: r.Uvarint()},
 			Mode: lock.Mode(r.UpTo(uint64(lock.AccessExclusive))), Session: r.Uvarint(), PID: int32(r.UpTo(1<<32 - 1)),
 			Count: r.Uvarint(), Implicit: r.readBool(), Volatile: r.readBool(), Waits: r.Varint(),
 		}

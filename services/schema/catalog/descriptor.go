@@ -80,7 +80,7 @@ type Collection struct {
 	Events string `json:"events,omitempty"`
 	// Series is set for a time-series collection.
 	Series *SeriesOptions `json:"series,omitempty"`
-	// Retention is the retention policy of a time-series collection, or nil.
+	// Retention is the retention policy of the collection, or nil.
 	Retention *RetentionPolicy `json:"retention,omitempty"`
 	// Referenced is true if foreign keys refer to the table, so that writes must report the keys
 	// that they remove.

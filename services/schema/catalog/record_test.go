@@ -28,6 +28,7 @@ var samples = map[string]Record{
 	"routine":       Routines.Put(&Routine{ID: RoutineID(16393), Name: "f", Kind: Function, Params: []Param{{Name: "a", Mode: In}}}),
 	"schema":        Schemas.Put(&Schema{ID: 16391, Name: "pg_temp_1", PID: 1001}),
 	"extension":     Extensions.Put(&Extension{ID: 16392, Name: "pgcrypto", Schema: "public"}),
+	"schedule":      Schedules.Put(&Schedule{ID: 16420, Version: 1, Name: "nightly", Expression: "@daily", Command: "SELECT 1"}),
 	"draft":         Drafts.Put(&Draft{ID: DraftID{1}, Savepoints: []int{2}}),
 	"hold":          RecordLocks.Put(&RecordLock{Draft: DraftID{1}, Before: []Before{{1, Collections.Put(descriptor(16384, 1, "a"))}}}),
 	"membership":    Memberships.Put(&Membership{Member: 16393, Role: 16394, Grantor: FirstUser, Admin: true}),

@@ -3,6 +3,7 @@ package catalog
 import (
 	"cmp"
 	"math"
+	"slices"
 	"strconv"
 	"strings"
 	"time"
@@ -27,7 +28,7 @@ const (
 	maxRetention = 200 * secondsPerYear
 )
 
-// RetentionPolicy says how long a time-series collection keeps its rows.
+// RetentionPolicy says how long a table, a time-series collection or a topic keeps its rows.
 //
 // The policy is part of the collection's descriptor. Changing it therefore raises the minimum
 // schema version on all shards, which then refuse deletions that were planned with the old policy.
@@ -37,6 +38,10 @@ type RetentionPolicy struct {
 	DropAfter int64 `json:"drop_after"`
 	// Paused is set while the policy neither deletes nor rejects rows.
 	Paused bool `json:"paused,omitempty"`
+	// Column holds the time of a table's rows, and Version is incremented by every change of a table's
+	// policy. Both are 0 for other collections.
+	Column  uint32 `json:"column,omitempty"`
+	Version uint32 `json:"version,omitempty"`
 }
 
 // ParseRetention converts the text of an interval to a retention period in seconds. As in
@@ -81,16 +86,54 @@ func (c *Collection) CheckRetention(p *RetentionPolicy) error {
 	if p == nil {
 		return nil
 	}
-	return cmp.Or(c.RequireRetentionSupport(), checkRetentionPeriod(p.DropAfter))
+	return cmp.Or(c.RequireRetentionSupport(), checkRetentionPeriod(p.DropAfter), c.checkRetentionColumn(p.Column))
+}
+
+// expiresByColumn reports whether a retention policy of the collection deletes single rows by the time in
+// a column. That is the case for ordinary tables.
+func (c *Collection) expiresByColumn() bool {
+	return c.Engine == Document && c.View == nil && !IsTemp(c.Schema)
+}
+
+func (c *Collection) checkRetentionColumn(id uint32) error {
+	switch col := c.Column(id); {
+	case !c.expiresByColumn() && id != 0:
+		return dberr.New(dberr.InvalidObjectDefinition, "the retention policy of %s \"%s\" cannot name a column", c.Kind(), c.Name)
+	case !c.expiresByColumn():
+	case id == 0 || col == nil:
+		return dberr.New(dberr.InvalidObjectDefinition, "the retention policy of table \"%s\" must name a column", c.Name).
+			WithHint("Write ON table (column), with the column that holds the time of each row.")
+	default:
+		return CheckRetentionType(col.Name, col.Type)
+	}
+	return nil
+}
+
+// CheckRetentionType returns an error unless a retention policy can use a column of type t.
+func CheckRetentionType(column string, t value.Type) error {
+	if t.Kind == value.Timestamptz || t.Kind == value.Timestamp || t.Kind == value.Date {
+		return nil
+	}
+	return dberr.New(dberr.DatatypeMismatch, "column \"%s\" of a retention policy must have type timestamptz, timestamp or date", column)
+}
+
+// WithRowRetention returns the tables that have a retention policy, sorted by ID. It includes a table that
+// is being rewritten.
+func (s *Snapshot) WithRowRetention() []*Collection {
+	all := slices.DeleteFunc(Collections.unsortedValues(s), func(c *Collection) bool {
+		return c.Retention == nil || c.Retention.Column == 0 || c.Life != InUse && c.Life != Rewriting
+	})
+	slices.SortFunc(all, func(a, b *Collection) int { return cmp.Compare(a.ID, b.ID) })
+	return all
 }
 
 // RequireRetentionSupport returns an error unless the collection's engine has retention policies.
 func (c *Collection) RequireRetentionSupport() error {
-	if c.Engine == TimeSeries || c.IsTopic() {
+	if c.Engine == TimeSeries || c.IsTopic() || c.expiresByColumn() {
 		return nil
 	}
 	return dberr.New(dberr.FeatureNotSupported, "retention policies are not supported on %s \"%s\"", c.Kind(), c.Name).
-		WithHint("Only time-series collections can have a retention policy.")
+		WithHint("Only permanent tables, time-series collections, topics and change streams can have a retention policy.")
 }
 
 func checkRetentionPeriod(seconds int64) error {

@@ -29,6 +29,8 @@ type Stream struct {
 	Operations TriggerEvents `json:"operations"`
 	// Retention is how long events are kept, in seconds.
 	Retention int64 `json:"retention"`
+	// RetentionPolicy is the name of the retention policy that has set Retention, if there is one.
+	RetentionPolicy string `json:"retention_policy,omitempty"`
 	// Start is the commit timestamp of CREATE CHANGE STREAM, or 0 while that is uncommitted. The stream has
 	// the events from that timestamp on, including those of the creating transaction.
 	Start uint64 `json:"start,omitempty"`

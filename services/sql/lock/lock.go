@@ -77,6 +77,7 @@ const (
 	Single               // an advisory lock with one int8 key
 	Pair                 // an advisory lock with two int4 keys
 	Gateway              // locks nothing: a gateway's subscription to every LOCK TABLE
+	Task                 // the ID of a background task, while one of its steps must run alone
 )
 
 // Key identifies the locked object.

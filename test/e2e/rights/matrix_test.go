@@ -39,6 +39,8 @@ const denied = "m_denied"
 const matrixObjects = `
 	CREATE SCHEMA m AUTHORIZATION m_owner;
 	GRANT USAGE ON SCHEMA m TO PUBLIC;
+	CREATE SCHEDULE m_yearly CRON '@yearly' AS SELECT 1;
+	ALTER SCHEDULE m_yearly OWNER TO m_owner;
 	SET ROLE m_owner;
 	SET search_path = m;
 	CREATE TABLE t (id int PRIMARY KEY, v text);
@@ -189,6 +191,11 @@ var statements = map[string]map[string]privilegeLevel{
 	"CreateRetentionPolicy": {"CREATE RETENTION POLICY made ON m.ts DROP AFTER '1 day'": owner},
 	"AlterRetentionPolicy":  {"ALTER RETENTION POLICY retention ON m.expiring PAUSE": owner},
 	"DropRetentionPolicy":   {"DROP RETENTION POLICY retention ON m.expiring": owner},
+
+	"CreateSchedule": {"CREATE SCHEDULE made CRON '@yearly' AS SELECT 1": superuser},
+	"AlterSchedule":  {"ALTER SCHEDULE m_yearly PAUSE": owner},
+	"DropSchedule":   {"DROP SCHEDULE m_yearly": owner},
+	"ShowSchedules":  {"SHOW SCHEDULES": anybody, "SHOW SCHEDULE m_yearly": owner},
 
 	"AlterDefaults":  {"ALTER DEFAULT PRIVILEGES FOR ROLE m_owner GRANT SELECT ON TABLES TO m_group": owner},
 	"AlterDatabase":  {"ALTER DATABASE nodedb OWNER TO m_owner": superuser},

@@ -34,7 +34,7 @@ func TestRetentionStatements(t *testing.T) {
 	s.do("CREATE TIMESERIES cpu (time timestamptz, v float8)", "CREATE TABLE plain (time timestamptz)",
 		"CREATE TIMESERIES mem (time timestamptz, v float8) WITH (retention = '36 hours')")
 	for _, step := range [][2]string{
-		{"CREATE RETENTION POLICY keep ON plain DROP AFTER '1 day'", "0A000"},
+		{"CREATE RETENTION POLICY keep ON plain DROP AFTER '1 day'", "42P17"},
 		{"CREATE RETENTION POLICY keep ON nothing DROP AFTER '1 day'", "42P01"},
 		{"CREATE RETENTION POLICY keep ON cpu DROP AFTER 'soon'", "22007"},
 		{"CREATE RETENTION POLICY keep ON cpu DROP AFTER '-1 day'", "22023"},

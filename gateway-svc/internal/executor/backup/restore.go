@@ -36,6 +36,12 @@ func (x *statement) restoreCatalog(ctx context.Context) error {
 			}
 			continue
 		}
+		if s, ok := valueOf(o.Record).(*catalog.Schedule); ok {
+			if err := x.restoreSchedule(ctx, *s); err != nil {
+				return err
+			}
+			continue
+		}
 		if err := x.remapIDs(ctx, &o, roles); err != nil {
 			return err
 		}

@@ -1,10 +1,11 @@
 package ast
 
-// CreateRetentionPolicy is CREATE RETENTION POLICY name ON table DROP AFTER 'interval'.
+// CreateRetentionPolicy is CREATE RETENTION POLICY name ON table [(column)] DROP AFTER 'interval'.
 type CreateRetentionPolicy struct {
 	At
 	Name        string
 	Table       Name
+	Column      string
 	IfNotExists bool
 	DropAfter   string
 }

@@ -29,6 +29,7 @@ type Extension struct {
 var All = []*Extension{
 	{Name: "btree_gin", Version: "1.3", Comment: "support for indexing common datatypes in GIN", Trusted: true},
 	{Name: "moddatetime", Version: "1.0", Comment: "functions for tracking last modification time", functions: modDateTimeFunctions},
+	{Name: "pg_cron", Version: "1.6", Comment: "Job scheduler for PostgreSQL", functions: cronFunctions},
 	{Name: "pg_stat_statements", Version: "1.10", Comment: "track planning and execution statistics of all SQL statements executed"},
 	{Name: "pg_trgm", Version: "1.6", Comment: "text similarity measurement and index searching based on trigrams", Trusted: true, functions: textsearch.TrigramFunctions},
 	{Name: "pgcrypto", Version: "1.3", Comment: "cryptographic functions", Trusted: true, functions: cryptoFunctions, unimplemented: cryptoUnimplemented},
@@ -40,7 +41,7 @@ var All = []*Extension{
 var modDateTimeFunctions = []fn.Def{{23900, "moddatetime() trigger", "v", fn.TriggerOnly("moddatetime")}}
 
 // Functions lists the functions of all extensions.
-var Functions = slices.Concat(modDateTimeFunctions, cryptoFunctions, uuidFunctions, textsearch.TrigramFunctions, textsearch.UnaccentFunctions)
+var Functions = slices.Concat(modDateTimeFunctions, cronFunctions, cryptoFunctions, uuidFunctions, textsearch.TrigramFunctions, textsearch.UnaccentFunctions)
 
 // Named returns the extension with the given name, or nil if there is none.
 func Named(name string) *Extension {
