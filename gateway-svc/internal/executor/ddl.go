@@ -78,6 +78,9 @@ func (x *execution) sendCatalogChanges(ctx context.Context, changes []*catalog.C
 			err = x.applyUncommitted(ctx, c)
 		} else { // Wait for locks here, because membership has no deadlock detection or lock_timeout.
 			err = x.sendChange(ctx, &catalog.Change{Drafted: &catalog.Drafted{Change: c, By: x.catalogClient()}})
+			if catalog.NeedsTransaction(err) {
+				err = x.applyInOwnTransaction(ctx, c)
+			}
 		}
 		if id, held := catalog.HeldBy(err); held {
 			err = x.awaitNew(ctx, id)

@@ -72,8 +72,12 @@ func (x *execution) runTruncate(ctx context.Context, s *ast.Truncate) error {
 	err := x.planAndRun(ctx, func() (_ *physical.Prepared, err error) {
 		p, err = x.view.planStatement(ctx, x.text, s, nil)
 		switch {
-		case err != nil || !s.RestartIdentity:
-			return p, err
+		case err != nil:
+			return nil, err
+		case replacesTables(p):
+			return p, x.prepareReplacement(p.Root.(*physical.Truncate), s.RestartIdentity)
+		case !s.RestartIdentity:
+			return p, nil
 		case !p.Shape.Nests:
 			return p, x.suspendRestartedSequences(ctx, p, held)
 		case x.block == nil:
@@ -84,7 +88,7 @@ func (x *execution) runTruncate(ctx context.Context, s *ast.Truncate) error {
 	if errors.Is(err, errNeedsBlock) {
 		return x.runInTransaction(ctx, func() error { return x.runTruncate(ctx, s) })
 	}
-	if err != nil || !s.RestartIdentity || x.block == nil || p.Shape.Nests {
+	if err != nil || !s.RestartIdentity || x.block == nil || p.Shape.Nests || replacesTables(p) {
 		return err
 	}
 	return x.block.restartSequences(x.view.snap, p.Root.(*physical.Truncate).Colls)

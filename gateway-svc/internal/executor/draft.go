@@ -20,10 +20,18 @@ const cleanupTimeout = 15 * time.Second
 // Uncommitted DDL already keeps new transactions away from the table. The locks make it wait for
 // transactions that are using the table, which raising the minimum schema version would otherwise
 // abort.
-func (x *execution) lockAltered(ctx context.Context, p *physical.Prepared) (err error) {
+func (x *execution) lockAltered(ctx context.Context, p *physical.Prepared) error {
 	if x.block == nil {
 		return nil
 	}
+	if err := x.lockAlteredTables(ctx, p); err != nil {
+		return err
+	}
+	return x.stillPlanned(ctx, p)
+}
+
+// lockAlteredTables is lockAltered without the check that the plan is still valid.
+func (x *execution) lockAlteredTables(ctx context.Context, p *physical.Prepared) (err error) {
 	x.txn() // Deadlock detection identifies the block by its transaction.
 	known := x.g.deps.Catalog.Current().Committed()
 	p.EachAltered(x.view.snap, func(id catalog.ID, m lock.Mode) {
@@ -34,7 +42,7 @@ func (x *execution) lockAltered(ctx context.Context, p *physical.Prepared) (err 
 	if err != nil {
 		return x.failAfterLockError(ctx, err)
 	}
-	return x.stillPlanned(ctx, p)
+	return nil
 }
 
 // openTxn returns the transaction of the statement's block, or nil if none has begun.

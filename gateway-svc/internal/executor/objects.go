@@ -26,6 +26,8 @@ func objectColumns(s *ast.ShowObjects) []rpcclient.Column {
 		names = []string{"name", "superuser"}
 	case "GRANTS":
 		names = grantColumns
+	case "CHANGE STREAMS":
+		names = streamListColumns
 	case "SHARDS":
 		names = []string{"shard", "first", "last", "epoch", "replicas"}
 	case "DATABASES", "SCHEMAS":
@@ -86,6 +88,8 @@ func (x *execution) showObjects(ctx context.Context, s *ast.ShowObjects) error {
 			t.add(strconv.Itoa(int(d.ID)), strconv.Itoa(int(d.First)), strconv.Itoa(int(d.Last)),
 				strconv.FormatUint(d.Epoch, 10), strings.Join(d.Replicas, ", "))
 		}
+	case "CHANGE STREAMS":
+		x.listStreams(t)
 	case "DATABASES":
 		t.add(x.view.Database())
 	case "SCHEMAS":

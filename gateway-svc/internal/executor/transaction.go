@@ -214,12 +214,15 @@ func (x *execution) commitBlock(ctx context.Context, b *block) (err error) {
 	return nil
 }
 
-// finishDeferredWork fires the deferred triggers of a block that is about to commit, and adds the
-// notifications of routines to it.
+// finishDeferredWork fires the deferred triggers of a block that is about to commit, writes the markers
+// of its DDL, and adds the notifications of routines to it.
 func (x *execution) finishDeferredWork(ctx context.Context, b *block) error {
 	defer func(outer *block) { x.block = outer }(x.block)
 	x.block = b
 	if err := x.fireDeferredTriggers(ctx, b, true); err != nil {
+		return err
+	}
+	if err := x.writeLogMarkers(ctx, b); err != nil {
 		return err
 	}
 	return x.moveNotificationsToBlock()

@@ -192,6 +192,9 @@ func roleDependencies(m *rowGenerator) error {
 	}
 	for _, t := range grant.Securables(snap) {
 		class, oid, owner := classesOfKinds[t.Kind], t.ID, snap.OwnerID(t.Owner)
+		if class == "" { // PostgreSQL has no system catalog for change streams.
+			continue
+		}
 		if t.Collection != nil {
 			oid = t.Collection.ID
 		}

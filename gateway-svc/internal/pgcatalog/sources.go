@@ -24,6 +24,7 @@ func fixedSources() map[string]source {
 // name.
 func liveSources() map[string]source {
 	return map[string]source{
+		"nodedb_change_streams":         changeStreams,
 		"nodedb_index_memory":           indexMemory,
 		"nodedb_retention_policies":     retentionPolicies,
 		"nodedb_schedule_runs":          scheduleRuns,

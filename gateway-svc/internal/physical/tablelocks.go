@@ -34,7 +34,7 @@ func (p *Prepared) EachAltered(snap *catalog.Snapshot, f func(catalog.ID, lock.M
 		for _, id := range ids {
 			modes[id], order = max(modes[id], mode), append(order, id)
 		}
-		for _, id := range referencedTables(c) {
+		for _, id := range slices.Concat(referencedTables(c), newlyCapturedTables(snap, c)) {
 			modes[id], order = max(modes[id], lock.ShareRowExclusive), slices.Insert(order, 0, id)
 		}
 	}
@@ -54,6 +54,24 @@ func referencedTables(c *catalog.Change) (ids []catalog.ID) {
 	}
 	if x := c.AlterCollection; x != nil && len(x.Actions) == 1 && x.Actions[0].AddForeignKey != nil {
 		ids = append(ids, x.Actions[0].AddForeignKey.Parent)
+	}
+	return ids
+}
+
+// newlyCapturedTables returns the tables whose capture a change turns on by storing a record that needs it.
+// Their open writers are waited for, because the new minimum schema version would abort them.
+func newlyCapturedTables(snap *catalog.Snapshot, c *catalog.Change) (ids []catalog.ID) {
+	var r catalog.Record
+	switch {
+	case c.Record != nil:
+		r = *c.Record
+	case c.CreateCollection != nil:
+		r = catalog.Collections.Put(&c.CreateCollection.Collection)
+	}
+	for _, table := range snap.CapturedTables(r) {
+		if t := snap.TableByObject(table); t != nil && t.Log == 0 {
+			ids = append(ids, t.ID)
+		}
 	}
 	return ids
 }

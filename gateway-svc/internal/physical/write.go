@@ -93,6 +93,10 @@ type (
 		// Instead has the operations for the collections whose engines do not use plan.Truncate.
 		Instead  map[catalog.ID]plan.Op
 		Triggers []*trigger.Set
+		// Replaced lists the collections that are replaced by empty ones, and whose rows are therefore
+		// not deleted. If there are any, the executor sets Replace to the function that does so.
+		Replaced []catalog.ID
+		Replace  func(context.Context) error
 	}
 )
 
@@ -494,11 +498,19 @@ func (n *Truncate) Open(_ context.Context, x *Execution) (exec.Operator, error) 
 			}
 		}
 		for _, c := range n.Colls {
+			if slices.Contains(n.Replaced, c.ID) {
+				continue
+			}
 			op := n.Instead[c.ID]
 			if op == nil {
 				op = &plan.Truncate{Table: TableOf(c)}
 			}
 			if _, err := x.Remote.Write(ctx, &Request{Op: op}, nil); err != nil {
+				return err
+			}
+		}
+		if len(n.Replaced) > 0 {
+			if err := n.Replace(ctx); err != nil {
 				return err
 			}
 		}

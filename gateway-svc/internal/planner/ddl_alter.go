@@ -169,14 +169,16 @@ func (b *binder) alterAction(p *physical.Prepared, c *catalog.Collection, a *ast
 		return []catalog.Action{{SetOwner: owner}}, err
 	case ast.SetOptions:
 		for i := range a.Options {
-			if err := checkTableParameter(&a.Options[i]); err != nil {
+			if err := checkAlterParameter(&a.Options[i]); err != nil {
 				return nil, err
 			}
 		}
-		return nil, nil
+		return setChangesActions(c, a)
+	case ast.ResetOptions:
+		return setChangesActions(c, a)
 	case ast.ReplicaIdentity:
 		return nil, checkReplicaIdentity(c, a.Name)
-	case ast.ResetOptions, ast.SetStatistics, ast.SetStorage, ast.SetLogged, ast.SetUnlogged, ast.Tune:
+	case ast.SetStatistics, ast.SetStorage, ast.SetLogged, ast.SetUnlogged, ast.Tune:
 		return nil, nil // these have no effect in NodeDB
 	case ast.ValidateConstraint:
 		switch foreign, check := c.ForeignKeyNamed(a.Name), c.CheckNamed(a.Name); {

@@ -36,6 +36,8 @@ func (b *binder) planComment(p *physical.Prepared, q *ast.Comment) error {
 		} else if kind := lowerWords(string(q.Type)); kind != c.Kind() && (kind != "collection" || c.Kind() != "table") {
 			return b.errorf(-1, dberr.WrongObjectType, "\"%s\" is not a %s", c.Name, kind)
 		}
+	case ast.ChangeStream:
+		return b.commentOnStream(p, &q.Name, k.Text)
 	case "TRIGGER":
 		return b.commentOnTrigger(p, q)
 	case "POLICY":

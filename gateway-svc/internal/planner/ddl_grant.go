@@ -17,6 +17,7 @@ var grantKinds = map[ast.ObjectType]catalog.ObjectKind{
 	"TABLE": catalog.TableObject, "SEQUENCE": catalog.SequenceObject, "SCHEMA": catalog.SchemaObject,
 	ast.PropertyGraph: catalog.TableObject, "TYPE": catalog.TypeObject, "DOMAIN": catalog.TypeObject, "DATABASE": catalog.DatabaseObject,
 	"FUNCTION": catalog.FunctionObject, "ROUTINE": catalog.FunctionObject, "PROCEDURE": catalog.FunctionObject,
+	ast.ChangeStream: catalog.StreamObject,
 }
 
 func (b *binder) bindGrant(q *ast.Grant) (*catalog.GrantPrivileges, error) {
@@ -98,6 +99,12 @@ func (b *binder) grantedOn(q *ast.Grant, i int) (_ []catalog.Object, err error) 
 		o = s.Object()
 	case kind == catalog.TypeObject:
 		o, err = b.grantedType(n, q.Type)
+	case kind == catalog.StreamObject:
+		s, err := b.findStream(n)
+		if err != nil {
+			return nil, err
+		}
+		o = s.Object()
 	case kind == catalog.FunctionObject:
 		r, err := b.findRoutine(&q.Routines[i], q.Type)
 		if err != nil {

@@ -227,6 +227,8 @@ func (b *binder) planDrop(p *physical.Prepared, q *ast.Drop) error {
 		return b.dropSchemas(p, q)
 	case "TYPE", "DOMAIN":
 		return b.planDropTypes(p, q)
+	case ast.ChangeStream:
+		return b.dropStreams(p, q)
 	case "EXTENSION":
 		return b.dropExtensions(p, q)
 	}

@@ -74,6 +74,14 @@ func checkTableParameter(o *ast.Option) error {
 	return checkStorageParameter(tableParameters, o)
 }
 
+// checkAlterParameter checks a parameter of ALTER TABLE ... SET.
+func checkAlterParameter(o *ast.Option) error {
+	if o.Namespace == "" && o.Name == changesParameter {
+		return checkStorageParameter(map[string]storageParameter{changesParameter: {kind: booleanParameter}}, o)
+	}
+	return checkTableParameter(o)
+}
+
 // checkIndexParameters checks the storage parameters of the default index kind. Other kinds check
 // their own options when they define an index.
 func checkIndexParameters(method string, options []ast.Option) error {

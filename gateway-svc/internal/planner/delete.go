@@ -1,6 +1,8 @@
 package planner
 
 import (
+	"slices"
+
 	"nodedb.internal/gateway-svc/internal/engine"
 	"nodedb.internal/gateway-svc/internal/engine/engines"
 	"nodedb.internal/gateway-svc/internal/physical"
@@ -96,7 +98,8 @@ func (b *binder) planDelete(p *physical.Prepared, q *ast.Delete) error {
 }
 
 // planTruncate plans TRUNCATE. In autocommit mode, new empty collections replace the old ones. In a
-// transaction that may be rolled back, or with triggers, the rows are deleted instead.
+// transaction that may be rolled back, or with triggers, the rows are deleted instead. A captured
+// table is always replaced, so that its change log gets one marker and not every row.
 func (b *binder) planTruncate(p *physical.Prepared, q *ast.Truncate) error {
 	p.Command = "TRUNCATE TABLE"
 	n := &physical.Truncate{}
@@ -120,7 +123,9 @@ func (b *binder) planTruncate(p *physical.Prepared, q *ast.Truncate) error {
 	if err := b.prepareTruncateTriggers(n); err != nil {
 		return err
 	}
-	if b.Autocommit && n.Triggers == nil {
+	// Only a transaction block can undo the restart of sequences if the replacement does not commit.
+	captured := slices.ContainsFunc(n.Colls, func(c *catalog.Collection) bool { return c.Log != 0 })
+	if b.Autocommit && n.Triggers == nil && !(captured && q.RestartIdentity) {
 		empty := &catalog.EmptyCollections{Restart: q.RestartIdentity}
 		for _, c := range n.Colls {
 			if empty.IDs = append(empty.IDs, c.ID); c.TriggerEvents()&catalog.TruncateEvent == 0 {
@@ -135,7 +140,9 @@ func (b *binder) planTruncate(p *physical.Prepared, q *ast.Truncate) error {
 		if err := engines.Of(c).CheckUse(c, engine.TruncateInTransaction); err != nil {
 			return err
 		}
-		if e, ok := engines.Of(c).(engine.Selector); ok {
+		if c.Log != 0 || captured && c.Engine.Has(catalog.Constraints) { // Foreign keys may connect it to a captured table.
+			n.Replaced = append(n.Replaced, c.ID)
+		} else if e, ok := engines.Of(c).(engine.Selector); ok {
 			n.Instead[c.ID] = e.DeleteAll(c)
 		}
 	}

@@ -52,6 +52,8 @@ func init() {
 	registerPlanner((*binder).planRenameTrigger)
 	registerPlanner((*binder).planRestartTrigger)
 	registerPlanner((*binder).planDropTrigger)
+	registerPlanner((*binder).planCreateStream)
+	registerPlanner((*binder).planAlterStream)
 	registerPlanner((*binder).planCreateRetentionPolicy)
 	registerPlanner((*binder).planAlterRetentionPolicy)
 	registerPlanner((*binder).planDropRetentionPolicy)

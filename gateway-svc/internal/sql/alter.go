@@ -71,6 +71,9 @@ func (p *parser) parseAlter() ast.Stmt {
 		if p.acceptWord("schedule") {
 			return p.alterSchedule(at)
 		}
+		if p.acceptChangeStream() {
+			return p.alterStream(at)
+		}
 		if p.acceptRetentionPolicy() {
 			return p.alterRetentionPolicy(at)
 		}

@@ -187,6 +187,9 @@ func (p *parser) createNodeDBObject(at ast.At) ast.Stmt {
 	if p.acceptWord("schedule") {
 		return p.createSchedule(at, false)
 	}
+	if p.acceptChangeStream() {
+		return p.createStream(at)
+	}
 	if p.acceptRetentionPolicy() {
 		return p.createRetentionPolicy(at)
 	}
@@ -204,7 +207,7 @@ func (p *parser) createNodeDBObject(at ast.At) ast.Stmt {
 	case "topic":
 		return p.unsupportedBody(at, "CREATE "+joinUpper(t.str))
 	}
-	for _, pair := range [...][2]string{{"vector", "index"}, {"search", "index"}, {"change", "stream"},
+	for _, pair := range [...][2]string{{"vector", "index"}, {"search", "index"},
 		{"consumer", "group"}} {
 		if t.str == pair[0] && two(pair[1]) {
 			return p.unsupportedBody(at, "CREATE "+joinUpper(pair[0], pair[1]))

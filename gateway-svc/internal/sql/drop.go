@@ -54,6 +54,10 @@ func (p *parser) parseDrop() ast.Stmt {
 			s.Type = ast.Alert
 			break
 		}
+		if p.acceptChangeStream() {
+			s.Type = ast.ChangeStream
+			break
+		}
 		if p.acceptWord("timeseries") {
 			s.Type = "TIMESERIES"
 			break
@@ -86,7 +90,7 @@ func (p *parser) dropNodeDBObject(at ast.At) ast.Stmt {
 		switch t.str {
 		case "topic":
 			return p.skipUnsupported(at, "DROP "+joinUpper(t.str))
-		case "vector", "search", "change", "consumer":
+		case "vector", "search", "consumer":
 			if p.peek(1).isLabel() {
 				return p.skipUnsupported(at, joinUpper("drop", t.str, p.toks[p.i+1].str))
 			}
@@ -142,6 +146,8 @@ func (p *parser) parseComment() ast.Stmt {
 			s.Type = ast.PropertyGraph
 		case p.acceptWord("alert"):
 			s.Type = ast.Alert
+		case p.acceptChangeStream():
+			s.Type = ast.ChangeStream
 		case p.acceptCollection():
 			s.Type = "COLLECTION"
 		default:

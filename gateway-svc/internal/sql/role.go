@@ -344,6 +344,10 @@ func (p *parser) grantTarget(g *ast.Grant) {
 		g.AllInSchema = true
 		g.Names = p.parseNames()
 	default:
+		if p.acceptChangeStream() {
+			object(ast.ChangeStream, 0)
+			return
+		}
 		if p.acceptPropertyGraph() {
 			object(ast.PropertyGraph, 0)
 			return

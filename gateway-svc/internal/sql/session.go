@@ -339,9 +339,10 @@ func (p *parser) parseShow() ast.Stmt {
 			s.For = p.parseRole()
 		}
 		return s
-	case p.isWord(0, "api") && p.isWord(1, "keys"), p.isWord(0, "login") && p.isWord(1, "rules"):
+	case p.isWord(0, "api") && p.isWord(1, "keys"), p.isWord(0, "login") && p.isWord(1, "rules"),
+		p.isWord(0, "change") && p.isWord(1, "streams"):
 		return &ast.ShowObjects{At: at, What: joinUpper(p.consume(), p.consume())}
-	case p.isWord(0, "change") || p.isWord(0, "consumer"):
+	case p.isWord(0, "consumer"):
 		if p.peek(1).isLabel() {
 			name := joinUpper("show", t.str, p.toks[p.i+1].str)
 			return p.skipUnsupported(at, name)

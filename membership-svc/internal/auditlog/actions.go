@@ -72,6 +72,10 @@ func (n *names) nameOfRecord(r catalog.Record) string {
 		return "type " + v.Schema + "." + v.Name
 	case *catalog.Schedule:
 		return "schedule " + v.Label()
+	case *catalog.Stream:
+		return "change stream " + v.Schema + "." + v.Name
+	case *catalog.ChangeLog:
+		return ""
 	case *catalog.User:
 		return "role " + v.Name
 	case *catalog.Membership:

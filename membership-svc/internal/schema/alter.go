@@ -59,10 +59,10 @@ func (b *changeBuilder) alterCollection(x *catalog.AlterCollection) error {
 	return b.startJob(j)
 }
 
-// namesOnly reports whether an action has no effect on writers.
+// namesOnly reports whether an action itself has no effect on writers.
 func namesOnly(a *catalog.Action) bool {
 	return a.RenameTo != "" || a.RenameColumn != nil || a.RenameIndex != nil || a.RenameConstraint != nil || a.SetOwner != "" || a.SetOwnedBy != nil ||
-		a.AdoptIndex != 0
+		a.AdoptIndex != 0 || a.SetChanges != nil
 }
 
 // addDroppedSequences adds to x.Drops the sequences that are dropped as a result of an action.
@@ -376,6 +376,8 @@ func applyAction(n *catalog.Collection, a *catalog.Action) {
 		n.RowSecurity = *a.SetRowSecurity
 	case a.ForceRowSecurity != nil:
 		n.ForceRowSecurity = *a.ForceRowSecurity
+	case a.SetChanges != nil:
+		n.Changes = *a.SetChanges
 	case a.SetEvents != nil:
 		n.Events = *a.SetEvents
 	case a.SetMaxSeries != 0:

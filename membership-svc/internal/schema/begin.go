@@ -18,6 +18,9 @@ type Started struct {
 	// Jobs holds the IDs of the new jobs. The change is complete when all of them are. Without jobs,
 	// it is complete once the records are committed.
 	Jobs []uint64
+
+	// needsTransaction is true if the records hold timestamps that only a commit can provide.
+	needsTransaction bool
 }
 
 // BusyError reports that a job must end before the change can begin.
@@ -62,6 +65,8 @@ func beginChange(s *metagroup.State, c *catalog.Change, now time.Time) (*Started
 		err = b.setComment(c.Comment)
 	case c.AuditTable != nil:
 		err = b.auditTable(c.AuditTable)
+	case c.TrimChangeLog != nil:
+		b.trimChangeLog(c.TrimChangeLog)
 	case c.Record != nil:
 		err = b.applyRecord(*c.Record)
 	}
@@ -80,6 +85,9 @@ func beginChange(s *metagroup.State, c *catalog.Change, now time.Time) (*Started
 	b.Records = withACLs(s, b.Records)
 	b.Records = append(b.Records, s.Catalog.AutoDrops(b.Records)...)
 	if err := b.checkSuperuserCanLogIn(); err != nil {
+		return nil, err
+	}
+	if err := b.trackChangeLogs(); err != nil {
 		return nil, err
 	}
 	if b.counters != s.Counters {

@@ -28,6 +28,7 @@ func (b *changeBuilder) createCollection(x *catalog.CreateCollection) error {
 		return err
 	}
 	c.ID, c.Origin, c.Life, c.Closed = b.allocateID(), 0, catalog.InUse, false
+	c.Log = 0 // trackChangeLogs gives it a new one if it needs one.
 	if !c.Engine.Known() {
 		return dberr.New(dberr.InvalidParameterValue, "unknown engine %q", c.Engine)
 	}

@@ -26,7 +26,7 @@ const (
 //
 // Besides the errors that PostgreSQL would report, it returns SchemaChanged if c is based on an
 // outdated descriptor, the ErrHeld of a draft (another transaction's uncommitted DDL) that c
-// depends on, or a *BusyError.
+// depends on, catalog.ErrNeedsTransaction, or a *BusyError.
 func Begin(s *metagroup.State, c *catalog.Change, now time.Time) (*Started, error) {
 	in := c.Drafted
 	if in == nil || in.Change == nil {
@@ -42,6 +42,9 @@ func Begin(s *metagroup.State, c *catalog.Change, now time.Time) (*Started, erro
 		}
 	}
 	started, err := beginChange(s, in.Change, now)
+	if err == nil && own == (catalog.DraftID{}) && started.needsTransaction {
+		return nil, catalog.ErrNeedsTransaction
+	}
 	if err != nil || own == (catalog.DraftID{}) || len(started.Records) == 0 {
 		return started, err
 	}

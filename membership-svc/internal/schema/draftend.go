@@ -31,8 +31,15 @@ func End(s *metagroup.State, id catalog.DraftID, commit uint64, now time.Time) (
 		if commit != 0 {
 			r = committedRecord(s.Catalog, h.At(0), commit)
 		}
+		starts := commit != 0 && r.AwaitsStart()
+		if starts {
+			var err error
+			if r, err = r.Started(commit); err != nil {
+				return nil, err
+			}
+		}
 		c, isCollection := r.Value.(*catalog.Collection)
-		if isCollection || commit == 0 { // Other records have their committed value already, and may be large.
+		if isCollection || starts || commit == 0 { // Other records have their committed value already, and may be large.
 			b.putRecord(r)
 		}
 		if b.putRecord(catalog.RecordLocks.Drop(h.Key())); isCollection {

@@ -118,11 +118,20 @@ func emptySteps(j *metagroup.Job) []Step {
 	if x := j.Change.EmptyCollections; x.Restart {
 		restart = []Work{&RestartSequences{id, x.Gateway}}
 	}
+	replace := publishReplacement(id, j.Target)
+	if j.Draft != (catalog.DraftID{}) {
+		// The transaction can read the empty collection even at an older snapshot. For all others, End
+		// replaces this timestamp by the commit timestamp.
+		const earliest = 1
+		replace = func(s *metagroup.State, _ uint64) []metagroup.Record {
+			return publishReplacement(id, j.Target)(s, earliest)
+		}
+	}
 	return append([]Step{
 		{
 			Name: "close", Publish: publishEdit(id, func(n *catalog.Collection) { n.Life = catalog.Rewriting }),
 			RaiseMinVersion: []catalog.ID{id}, Work: restart, Final: true,
 		},
-		{Name: "replace", PublishAt: publishReplacement(id, j.Target), Complete: true, Final: true},
+		{Name: "replace", PublishAt: replace, Complete: true, Final: true},
 	}, removeSteps(id)...)
 }

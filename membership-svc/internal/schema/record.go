@@ -21,6 +21,8 @@ var rules = map[string]func(b *changeBuilder, r catalog.Record) error{
 	catalog.Extensions.Name(): newRule(catalog.Extensions, (*changeBuilder).putExtension, (*changeBuilder).dropExtension),
 	catalog.Schedules.Name():  newRule(catalog.Schedules, (*changeBuilder).putSchedule, (*changeBuilder).dropSchedule),
 
+	catalog.Streams.Name(): newRule(catalog.Streams, (*changeBuilder).putStream, (*changeBuilder).dropStream),
+
 	catalog.APIKeys.Name():    newRule(catalog.APIKeys, (*changeBuilder).putKey, (*changeBuilder).hasKey),
 	catalog.Denials.Name():    newRule(catalog.Denials, (*changeBuilder).putDenial, (*changeBuilder).dropDenial),
 	catalog.LoginRules.Name(): newRule(catalog.LoginRules, (*changeBuilder).putLoginRules, nil),

@@ -2,6 +2,7 @@ package authorize
 
 import (
 	"cmp"
+	"slices"
 
 	"nodedb.internal/services/auth/security"
 	"nodedb.internal/services/base/dberr"
@@ -62,11 +63,16 @@ func (j *Authorizer) Change(c *catalog.Change) error {
 		return err
 	case c.PutSetting != nil:
 		return j.putSetting(c.PutSetting.Name)
+	case c.TrimChangeLog != nil && j.by.User == "": // No statement sends it, only the gateway's own task.
+		return nil
 	case c.Record != nil:
 		return j.authorizeRecord(c.Record)
 	}
 	return errSuperuser
 }
+
+// ownedRecordKinds lists the kinds of object for which OWNER TO replaces the whole record.
+var ownedRecordKinds = []catalog.ObjectKind{catalog.TypeObject, catalog.FunctionObject, catalog.StreamObject}
 
 // checkNewOwnersExist rejects a new owner that was dropped after the change was planned, because
 // the next role with that name would own the object. For clients other than superusers, forOwner
@@ -84,7 +90,7 @@ func (j *Authorizer) checkNewOwnersExist(c *catalog.Change) error {
 		heirs = append(heirs, c.AlterSchema.Owner)
 	case c.Record != nil:
 		now, is := c.Record.Entity()
-		if old, was := j.snap.EntityAt(*c.Record); is && was && old.Owner != now.Owner && (now.Object.Kind == catalog.TypeObject || now.Object.Kind == catalog.FunctionObject) {
+		if old, was := j.snap.EntityAt(*c.Record); is && was && old.Owner != now.Owner && slices.Contains(ownedRecordKinds, now.Object.Kind) {
 			heirs = append(heirs, now.Owner)
 		}
 	}
@@ -107,6 +113,8 @@ func (j *Authorizer) authorizeRecord(r *catalog.Record) error {
 		return j.putExtension(v)
 	case *catalog.Schedule:
 		return j.putSchedule(v)
+	case *catalog.Stream:
+		return j.putStream(v)
 	case *catalog.Setting:
 		return j.putSetting(v.Name)
 	case nil:
@@ -119,6 +127,8 @@ func (j *Authorizer) authorizeRecord(r *catalog.Record) error {
 			return j.dropRoutine(catalog.Routines.Get(j.snap, r.Key))
 		case catalog.Schedules.Name():
 			return j.mayDropSchedule(catalog.Schedules.Get(j.snap, r.Key))
+		case catalog.Streams.Name():
+			return j.dropStream(catalog.Streams.Get(j.snap, r.Key))
 		case catalog.Extensions.Name():
 			return j.dropExtension(catalog.Extensions.Get(j.snap, r.Key))
 		}

@@ -12,3 +12,8 @@ func (r *Snapshot) CheckStreamRead(role *Role, s *catalog.Stream) error {
 	}
 	return dberr.New(dberr.InsufficientPrivilege, "permission denied for change stream %s", s.Name)
 }
+
+// MayListStream reports whether a role may see the definition of a change stream. role may be nil.
+func (r *Snapshot) MayListStream(role *Role, s *catalog.Stream) bool {
+	return r.Owns(role, s.Owner) || r.CheckStreamRead(role, s) == nil
+}

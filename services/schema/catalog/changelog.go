@@ -31,8 +31,8 @@ type ChangeLog struct {
 	Layouts []*Collection `json:"layouts"`
 	// Types holds the user-defined types that superseded layouts use, as they were last seen.
 	Types []*Type `json:"types,omitempty"`
-	// Forgotten is the timestamp below which the history has been discarded, or 0. A reader that needs
-	// an earlier change has lost its position.
+	// Forgotten is the timestamp up to which the history has been discarded, or 0. A reader that needs
+	// a change at or before it has lost its position.
 	Forgotten uint64 `json:"forgotten,omitempty"`
 }
 
@@ -141,7 +141,21 @@ func (s *Snapshot) ChangeRetention(table ID) (longest time.Duration) {
 
 // Obsolete reports whether a TrimChangeLog up to the timestamp would change the log's record.
 func (s *Snapshot) Obsolete(l *ChangeLog, upTo uint64) bool {
-	return l.ObsoleteMarkers(upTo) > 0 || l.Closed() && l.Last().At != 0 && l.Last().At <= upTo && !s.AllCapturedTables()[l.Table]
+	return l.ObsoleteMarkers(upTo) > 0 || s.Exhausted(l, upTo)
+}
+
+// Exhausted reports whether a log gets no changes after a timestamp, and no record names its table.
+func (s *Snapshot) Exhausted(l *ChangeLog, after uint64) bool {
+	return l.Closed() && l.Last().At != 0 && l.Last().At <= after && !s.AllCapturedTables()[l.Table]
+}
+
+// LastLayout returns the newest layout of a captured table, even if the table has been dropped. It returns
+// nil if the table has no log.
+func (s *Snapshot) LastLayout(table ID) *Collection {
+	if l := s.ChangeLogOf(table); l != nil {
+		return l.Layouts[l.Last().Layout]
+	}
+	return nil
 }
 
 // ObsoleteMarkers returns how many of the oldest markers are not needed for the changes after a timestamp.

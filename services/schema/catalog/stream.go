@@ -1,8 +1,12 @@
 package catalog
 
 import (
+	"bytes"
 	"slices"
 	"time"
+
+	"nodedb.internal/services/base/dberr"
+	"nodedb.internal/services/sql/value"
 )
 
 // Streams is the record kind of Stream.
@@ -57,6 +61,41 @@ func (s *Stream) Object() Object { return Object{Kind: StreamObject, ID: s.ID} }
 
 // RetentionPeriod returns how long the stream keeps events.
 func (s *Stream) RetentionPeriod() time.Duration { return time.Duration(s.Retention) * time.Second }
+
+// RetentionInterval returns the retention period as a SQL interval.
+func (s *Stream) RetentionInterval() value.Value {
+	return (&RetentionPolicy{DropAfter: s.Retention}).Interval()
+}
+
+// CheckOptions returns an error unless the stream's operations and retention are valid.
+func (s *Stream) CheckOptions() error {
+	if s.Operations == 0 || s.Operations&^AllEvents != 0 {
+		return dberr.New(dberr.InvalidObjectDefinition, "change stream \"%s\" needs at least one valid operation", s.Name)
+	}
+	return checkRetentionPeriod(s.Retention)
+}
+
+// SelectsAs reports whether t and other have the same columns and the same row filter.
+func (t *StreamTable) SelectsAs(other *StreamTable) bool {
+	if t.Where == nil || other.Where == nil {
+		return t.Where == other.Where && slices.Equal(t.Columns, other.Columns)
+	}
+	return bytes.Equal(t.Where.Bound, other.Where.Bound) && slices.Equal(t.Columns, other.Columns)
+}
+
+// CheckStreamName returns an error unless a new change stream can have the name. A topic must not have it
+// either, because consumer groups name both in the same way.
+func (s *Snapshot) CheckStreamName(schema, name string) error {
+	switch c := s.Lookup(schema, name); {
+	case IsTemp(schema):
+		return dberr.New(dberr.FeatureNotSupported, "temporary change streams are not supported")
+	case s.StreamNamed(schema, name) != nil:
+		return dberr.New(dberr.DuplicateObject, "change stream \"%s\" already exists", name)
+	case c != nil && c.IsTopic():
+		return dberr.New(dberr.DuplicateObject, "topic \"%s\" already exists", name)
+	}
+	return nil
+}
 
 // Table returns the stream's entry for the table with the given Object ID, or nil if it has none.
 func (s *Stream) Table(id ID) *StreamTable {

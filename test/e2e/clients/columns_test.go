@@ -38,6 +38,7 @@ func TestColumnsOnPostgres(t *testing.T) {
 		t.Fatal(err)
 	}
 	want, got := columns(t, c), columns(t, connect(t, start(t)))
+	want["pg_catalog.nodedb_change_streams"] = "v: oid oid, schema name, name name, owner name, table_schema name, table_name name, table_dropped boolean, columns name[], row_filter text, operations text, retention interval, started_at timestamp with time zone, comment text"
 	want["pg_catalog.nodedb_index_memory"] = "v: node text, relid oid, index_relid oid, schema_name name, collection_name name, index_name name, state text, rows bigint, dead_rows bigint, backlog bigint, bytes bigint, node_bytes bigint, node_limit bigint"
 	want["pg_catalog.nodedb_retention_policies"] = "v: relid oid, schema_name name, collection_name name, policy_name name, drop_after interval, paused boolean, column_name name"
 	want["pg_catalog.nodedb_schedule_runs"] = "v: schedule_id oid, schedule_name name, run_id bigint, due_at timestamp with time zone, started_at timestamp with time zone, ended_at timestamp with time zone, status text, message text"

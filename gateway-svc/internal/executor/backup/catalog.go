@@ -95,6 +95,7 @@ func (x *statement) backupCatalog(ctx context.Context) error {
 				routine.Version = 0 // as for a type
 				objects = append(objects, backup.Object{Record: new(catalog.Routines.Put(&routine))})
 			}
+		case *catalog.ChangeLog: // A backup has no logs. The restored records that need one start a new one.
 		case *catalog.User:
 			objects = append(objects, backup.Object{User: v})
 		case *catalog.Setting:
