@@ -29,7 +29,7 @@ func taskSources(d taskDeps) []event.Source {
 	return []event.Source{
 		series.Source(),
 		retention.TableSource(d.env.Catalog().Current),
-		schedule.Source(d.server.RunScript),
+		schedule.Source(d.server.RunScript, d.env.Metrics()),
 	}
 }
 

@@ -1,8 +1,11 @@
 package event
 
 import (
+	"cmp"
 	"context"
 	"log/slog"
+	"slices"
+	"strings"
 	"sync"
 	"time"
 
@@ -137,16 +140,42 @@ func (r *Runner) acquire(ctx context.Context, slots semaphore) bool {
 	return false
 }
 
-// Leave stops new steps from starting, and waits until the running ones have finished or ctx ends.
-// It must be called at most once.
+// Leave stops new steps from starting, and waits until the running ones have ended. It cancels those that
+// are still running when half of the time until the deadline of ctx has passed, so that they can roll back
+// and release their locks while the shards still work. Another gateway or the next start repeats them.
+// Leave must be called at most once.
 func (r *Runner) Leave(ctx context.Context) error {
 	r.leave()
+	if deadline, ok := ctx.Deadline(); ok {
+		defer time.AfterFunc(time.Until(deadline)/2, r.stopWorkers).Stop()
+	}
 	for range maxSteps {
 		select {
 		case r.slots <- struct{}{}:
 		case <-ctx.Done():
-			return dberr.New(dberr.AdminShutdown, "background tasks are still running")
+			return dberr.New(dberr.AdminShutdown, "background tasks are still running: %s", strings.Join(r.runningTasks(), ", "))
 		}
 	}
 	return nil
+}
+
+func (r *Runner) stopWorkers() {
+	r.mu.Lock()
+	defer r.mu.Unlock()
+	for _, w := range r.workers {
+		w.stop()
+	}
+}
+
+// runningTasks names the tasks that are in the middle of a step.
+func (r *Runner) runningTasks() (names []string) {
+	r.mu.Lock()
+	defer r.mu.Unlock()
+	for key, w := range r.workers {
+		if w.running.Load() {
+			names = append(names, key.Kind+" "+cmp.Or(w.task.Name, key.ID.Key()))
+		}
+	}
+	slices.Sort(names)
+	return names
 }

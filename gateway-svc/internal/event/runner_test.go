@@ -5,6 +5,7 @@ import (
 	"errors"
 	"log/slog"
 	"slices"
+	"strings"
 	"sync"
 	"sync/atomic"
 	"testing"
@@ -200,6 +201,51 @@ func TestLeaveWaitsForRunningStepsAndStartsNoMore(t *testing.T) {
 		}
 		if _, total := c.run(time.Hour); total != maxSteps {
 			t.Errorf("%d steps began, want %d", total, maxSteps)
+		}
+	})
+}
+
+func TestLeaveCancelsLongStepsAndNamesThoseThatHang(t *testing.T) {
+	synctest.Test(t, func(t *testing.T) {
+		c := newCluster("a")
+		r, _ := c.start(t, "a")
+		c.define(
+			Task{ID: 1, Name: "long", Step: every(time.Hour, func(ctx context.Context) error {
+				<-ctx.Done()
+				return ctx.Err()
+			})},
+			Task{ID: 2, Name: "stuck", Step: every(time.Hour, func(context.Context) error {
+				time.Sleep(time.Minute)
+				return nil
+			})})
+		ctx, cancel := context.WithTimeout(t.Context(), 5*time.Second)
+		defer cancel()
+		if err := r.Leave(ctx); err == nil || !strings.HasSuffix(err.Error(), "running: test stuck") {
+			t.Errorf("Leave returned %v, want an error that names only the task that ignores its context", err)
+		}
+		c.run(time.Minute)
+	})
+}
+
+func TestTaskWakesWhenItsWaitEnds(t *testing.T) {
+	synctest.Test(t, func(t *testing.T) {
+		c, changes := newCluster("a"), make(chan struct{})
+		c.start(t, "a")
+		c.define(Task{Step: func(context.Context, *Step) (Next, error) {
+			return Next{Wait: func(ctx context.Context) error {
+				select {
+				case <-changes:
+				case <-ctx.Done():
+				}
+				return nil
+			}}, nil
+		}})
+		if _, total := c.run(24 * time.Hour); total != 1 {
+			t.Errorf("an idle task ran %d steps, want 1", total)
+		}
+		changes <- struct{}{}
+		if _, total := c.run(0); total != 1 {
+			t.Errorf("a change caused %d steps, want 1", total)
 		}
 	})
 }

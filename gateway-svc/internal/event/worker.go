@@ -47,11 +47,14 @@ type worker struct {
 
 	rank                        atomic.Int32
 	rankChanged, catalogChanged signal
+	running                     atomic.Bool // set during a step
 
 	// failures counts the steps since the last successful one.
 	failures int
 	// failing is set while the cursor holds a failure that this worker has recorded.
 	failing bool
+	// stalled is set while the task counts in the metric of stalled tasks.
+	stalled bool
 }
 
 func newWorker(s *Step, hasCursor bool, gateways []string, stop context.CancelFunc) *worker {
@@ -69,8 +72,12 @@ func (w *worker) assign(gateways []string) {
 
 // run repeats the steps that are assigned to this gateway, until ctx ends or the Runner leaves.
 func (w *worker) run(ctx context.Context) {
+	defer w.setStalled(false)
 	for covering := false; ctx.Err() == nil; {
 		rank := w.rank.Load()
+		if rank != primaryRank {
+			w.setStalled(false)
+		}
 		if rank > standbyRank {
 			w.sleep(ctx, Idle, nil)
 			continue
@@ -151,6 +158,8 @@ func (w *worker) runInSlot(ctx context.Context) (next Next, ran bool, err error)
 	}
 	r.metrics.running.Inc()
 	defer r.metrics.running.Dec()
+	w.running.Store(true)
+	defer w.running.Store(false)
 	limited := ctx
 	if w.task.Timeout >= 0 {
 		var cancel context.CancelFunc
@@ -162,10 +171,25 @@ func (w *worker) runInSlot(ctx context.Context) (next Next, ran bool, err error)
 		return err
 	})
 	if errors.As(err, new(stoppedError)) { // The cursor already says why.
+		w.setStalled(true)
 		return next, true, err
 	}
-	r.metrics.steps.WithLabelValues(w.key.Kind, w.recordOutcome(ctx, err)).Inc()
+	outcome := w.recordOutcome(ctx, err)
+	r.metrics.steps.WithLabelValues(w.key.Kind, outcome).Inc()
+	if outcome != stepInterrupted {
+		w.setStalled(outcome == stepFailed)
+	}
 	return next, true, err
+}
+
+func (w *worker) setStalled(stalled bool) {
+	switch gauge := w.r.metrics.stalled.WithLabelValues(w.key.Kind); {
+	case stalled && !w.stalled:
+		gauge.Inc()
+	case !stalled && w.stalled:
+		gauge.Dec()
+	}
+	w.stalled = stalled
 }
 
 // recordOutcome logs the error of a step, stores the resulting state in the cursor, and returns the

@@ -18,13 +18,12 @@ func (b *binder) retentionStream(p *physical.Prepared, n *ast.Name) (*catalog.St
 	if c, virtual, _, err := b.lookupRelation(n); c != nil || virtual != nil || err != nil {
 		return nil, err
 	}
-	for _, schema := range b.searchedSchemas(n.Schema) {
-		if s := b.Snapshot.StreamNamed(schema, n.Name); s != nil {
-			p.Changes = []*catalog.Change{}
-			return new(*s), b.authorizer().MustOwn(s.Owner, "change stream", s.Name)
-		}
+	s, err := b.lookupStream(n)
+	if s == nil {
+		return nil, err
 	}
-	return nil, nil
+	p.Changes = []*catalog.Change{}
+	return new(*s), b.authorizer().MustOwn(s.Owner, "change stream", s.Name)
 }
 
 func putStreamRetention(p *physical.Prepared, s *catalog.Stream) {

@@ -15,9 +15,9 @@ import (
 )
 
 const (
-	// MaxClockSkew is how far a schedule's position may be ahead of a gateway's clock before it counts as
+	// maxClockSkew is how far a schedule's position may be ahead of a gateway's clock before it counts as
 	// the result of a wrong clock.
-	MaxClockSkew = time.Minute
+	maxClockSkew = time.Minute
 	// longestSleep limits how late a slot is noticed after the gateway's clock has been set forward.
 	longestSleep = 10 * time.Minute
 	// lockRetry is the pause while another gateway is running the schedule.
@@ -28,6 +28,7 @@ const (
 type job struct {
 	*catalog.Schedule
 	runScript RunScript
+	metrics   *metrics
 }
 
 // initCursor repairs the cursor when the schedule is altered.
@@ -41,7 +42,7 @@ func (j *job) initCursor(tx event.Tx, c *event.Cursor, why event.Reason) error {
 		*c = event.Cursor{State: event.Active, Position: position{slot: now.UnixMicro()}.String()}
 		return clearHistory(tx, j.ID)
 	}
-	if time.UnixMicro(p.slot).Sub(now) > MaxClockSkew {
+	if time.UnixMicro(p.slot).Sub(now) > maxClockSkew {
 		p.slot = now.UnixMicro()
 		c.Position = p.String()
 	}
@@ -62,12 +63,12 @@ func (j *job) step(ctx context.Context, s *event.Step) (event.Next, error) {
 		return event.Next{}, err
 	}
 	if p.open {
-		return j.exclusively(ctx, s, func() error {
+		return j.exclusively(ctx, s, &Run{Status: Unknown}, func() error {
 			return j.advance(ctx, s.Transact, p, func(tx event.Tx, c *event.Cursor) error { return j.abandonRun(tx, c, p) })
 		})
 	}
 	from, now := p.handledUntil(j.Schedule), s.Clock()
-	if from.Sub(now) > MaxClockSkew {
+	if from.Sub(now) > maxClockSkew {
 		return event.Next{}, dberr.New(dberr.ObjectNotInPrerequisiteState,
 			"the schedule has advanced to %s, which is in the future: correct the clocks, then alter the schedule to reset it", formatTime(from))
 	}
@@ -85,21 +86,24 @@ func (j *job) step(ctx context.Context, s *event.Step) (event.Next, error) {
 	}
 	run := &Run{Schedule: j.ID, Number: p.run + 1, Due: slot.UnixMicro(), Started: s.Clock().UnixMicro()}
 	if tooLate := now.Add(-time.Duration(j.CatchUp) * time.Second); slot.Before(tooLate) {
-		return j.exclusively(ctx, s, func() error {
+		return j.exclusively(ctx, s, run, func() error {
 			run.end(s.Clock(), Skipped, fmt.Sprintf("the runs from %s until %s were skipped because they were too late", formatTime(slot), formatTime(tooLate)))
 			return j.record(ctx, s, p, run, tooLate.UnixMicro()-1)
 		})
 	}
-	return j.exclusively(ctx, s, func() error { return j.runSlot(ctx, s, p, run) })
+	return j.exclusively(ctx, s, run, func() error { return j.runSlot(ctx, s, p, run) })
 }
 
 func formatTime(t time.Time) string { return t.UTC().Format(time.DateTime + " MST") }
 
-// exclusively calls work unless another gateway is running the schedule.
-func (j *job) exclusively(ctx context.Context, s *event.Step, work func() error) (event.Next, error) {
+// exclusively calls work, which stores the outcome of run, unless another gateway is running the schedule.
+func (j *job) exclusively(ctx context.Context, s *event.Step, run *Run, work func() error) (event.Next, error) {
 	locked, err := s.Exclusively(ctx, work)
 	if !locked {
 		return event.Next{After: lockRetry}, err
+	}
+	if err == nil {
+		j.metrics.observe(run)
 	}
 	return event.Next{}, err
 }

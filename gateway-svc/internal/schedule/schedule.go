@@ -20,6 +20,8 @@ import (
 	"fmt"
 	"time"
 
+	"github.com/prometheus/client_golang/prometheus"
+
 	"nodedb.internal/gateway-svc/internal/event"
 	"nodedb.internal/gateway-svc/internal/event/cron"
 	"nodedb.internal/services/base/dberr"
@@ -38,12 +40,13 @@ const maxRuns = 8
 // of the last one. An empty searchPath means the role's default.
 type RunScript func(ctx context.Context, role, searchPath, command string) (tag string, err error)
 
-// Source returns the background tasks that run the schedules.
-func Source(runScript RunScript) event.Source {
+// Source returns the background tasks that run the schedules. r may be nil.
+func Source(runScript RunScript, r prometheus.Registerer) event.Source {
+	m := newMetrics(r)
 	return event.Source{Kind: Kind, MaxSteps: maxRuns, Tables: []event.Table{historyTable}, Tasks: func(snap *catalog.Snapshot) []event.Task {
 		var tasks []event.Task
 		for _, s := range snap.Schedules() {
-			j := &job{Schedule: s, runScript: runScript}
+			j := &job{Schedule: s, runScript: runScript, metrics: m}
 			tasks = append(tasks, event.Task{
 				ID: s.ID, Name: s.Name, Owner: s.Owner, Version: uint64(s.Version), Paused: s.Paused, Timeout: -1, Init: j.initCursor, Step: j.step,
 			})
