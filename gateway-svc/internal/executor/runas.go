@@ -29,7 +29,8 @@ var serverProgram = &interp.Program{Function: &syntax.Function{}}
 
 // RunAs calls work with a transaction in a new session of a role, for work that the server itself
 // starts. It commits if work returns nil. It never retries, so a caller that needs its effects exactly
-// once records its progress in the same transaction. Notices are discarded.
+// once records its progress in the same transaction. Notices are discarded. In a deadlock with a
+// client, this transaction is the one that fails.
 func (g *Gateway) RunAs(ctx context.Context, role string, work func(*Tx) error) error {
 	if err := g.deps.Lease.Check(); err != nil {
 		return err
@@ -49,7 +50,10 @@ func (g *Gateway) RunAs(ctx context.Context, role string, work func(*Tx) error) 
 		return dberr.New(dberr.UndefinedObject, "role \"%s\" does not exist", role)
 	}
 	err = x.containPanic(ctx, func() error {
-		return x.withTx(ctx, work)
+		return x.withTx(ctx, func(tx *Tx) error {
+			x.txn().YieldInDeadlocks()
+			return work(tx)
+		})
 	})
 	if _, ok := dberr.As(err); ok {
 		return x.resolveTypeNames(explainCancellation(ctx, err))

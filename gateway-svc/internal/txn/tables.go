@@ -3,6 +3,7 @@ package txn
 import (
 	"context"
 
+	"nodedb.internal/services/rpc/wire"
 	"nodedb.internal/services/schema/catalog"
 	"nodedb.internal/services/schema/plan"
 	"nodedb.internal/services/sql/lock"
@@ -36,6 +37,10 @@ func (x *Stmt) lockRelatedTable(ctx context.Context, id catalog.ID, m lock.Mode)
 
 // Waiter returns the transaction's ID and start time, which deadlock detection uses.
 func (t *Txn) Waiter() (plan.TxnID, int64) { return t.id, t.born }
+
+// YieldInDeadlocks makes the transaction the victim of any deadlock with one that does not yield. It must be
+// called before the first statement.
+func (t *Txn) YieldInDeadlocks() { t.born |= wire.YieldsInDeadlocks }
 
 // FixSnapshot takes the transaction's snapshot, if its isolation level needs one and it has none
 // yet.

@@ -89,6 +89,9 @@ type Txn struct {
 	Frozen bool
 }
 
+// YieldsInDeadlocks is a bit of Txn.StartTime that makes a transaction younger than all that lack it.
+const YieldsInDeadlocks int64 = 1 << 62
+
 // ExecuteReply is the final response to an execution. The rows are streamed before it.
 type ExecuteReply struct {
 	Affected int64

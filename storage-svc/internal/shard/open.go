@@ -34,7 +34,7 @@ func (ot *openTxns) begin(req *wire.ExecuteRequest, implicit bool) (*txn, error)
 		tx.renewed = now()
 		return tx, nil
 	}
-	if !implicit && s.drain.rejects(req.Txn.StartTime) {
+	if !implicit && s.drain.rejects(req.Txn.StartTime&^wire.YieldsInDeadlocks) {
 		return nil, dberr.New(dberr.Draining, "shard %d is about to change its leader", s.id)
 	}
 	if s.prepared.byID[id] != nil {
