@@ -13,7 +13,7 @@ var streamListColumns = []string{"schema", "name", "owner", "tables", "operation
 
 // listStreams adds the rows of SHOW CHANGE STREAMS to t.
 func (x *execution) listStreams(t *table) {
-	streams := catalog.Streams.All(x.view.snap)
+	streams := x.privileges().Streams()
 	slices.SortFunc(streams, func(a, b *catalog.Stream) int {
 		return cmp.Or(cmp.Compare(a.Schema, b.Schema), cmp.Compare(a.Name, b.Name))
 	})

@@ -12,7 +12,7 @@ import (
 func changeStreams(m *rowGenerator) error {
 	o := m.objects()
 	var rows []cols
-	for _, s := range catalog.Streams.All(m.v.Snapshot) {
+	for _, s := range o.privilegeSnapshot().Streams() {
 		if !o.privilegeSnapshot().MayListStream(o.currentRole(), s) {
 			continue
 		}

@@ -19,7 +19,7 @@ const (
 	quarantinedBytes = metagroup.MaxEntry / 4
 )
 
-// Quarantine returns the records that quarantine one batch of the dangling access records in s,
+// Quarantine returns the records that quarantine one batch of the dangling records in s,
 // together with the quarantine items. It returns no records if nothing dangles. A record that
 // uncommitted DDL has locked is skipped until that transaction ends.
 func Quarantine(s *metagroup.State, now time.Time) (records []metagroup.Record, aside []*rpcclient.Quarantined, err error) {
@@ -29,7 +29,7 @@ func Quarantine(s *metagroup.State, now time.Time) (records []metagroup.Record, 
 	var e audit.Event
 	for _, r := range catalog.Changes(nil, committed) {
 		dangling := r.Dangling(there)
-		if len(dangling) == 0 || !r.GrantsAccess() || catalog.RecordLocks.Get(s.Catalog, r.Place()) != nil {
+		if len(dangling) == 0 || !r.MayBeQuarantined() || catalog.RecordLocks.Get(s.Catalog, r.Place()) != nil {
 			continue
 		}
 		value, err := json.Marshal(r.Public().Value)

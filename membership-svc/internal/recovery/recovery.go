@@ -1,9 +1,9 @@
 // Package recovery checks the catalog's consistency, both against its Raft log and between its
 // records.
 //
-// A problem that makes the catalog unusable is returned as an error. A record that grants access
-// and refers to a missing object is quarantined. Other dangling references are reported and left in
-// place.
+// A problem that makes the catalog unusable is returned as an error. A record that refers to a
+// missing object is quarantined if it only grants access, or is a consumer group. Other dangling
+// references are reported and left in place.
 package recovery
 
 import (
@@ -86,6 +86,7 @@ func Check(s *metagroup.State) *Report {
 	for _, c := range s.Catalog.AllCollections() {
 		r.checkCollection(s, c, ids, names)
 	}
+	r.checkCapture(s.Catalog.Committed())
 	for _, j := range s.JobList() {
 		if s.Catalog.Collection(j.Collection) == nil {
 			r.addDangling("schema change %d refers to collection %d, which no longer exists", j.ID, j.Collection)
@@ -97,18 +98,18 @@ func Check(s *metagroup.State) *Report {
 	return r
 }
 
-// checkReferences reports the missing owner and the missing targets of a record. It skips the records
+// checkReferences reports the missing owner and the missing targets of a record. It skips the targets
 // that Quarantine repairs.
 func (r *Report) checkReferences(s *catalog.Snapshot, existing catalog.Targets, x catalog.Record) {
-	if x.GrantsAccess() {
-		return
-	}
 	subject := x.Place()
 	if e, ok := x.Entity(); ok {
 		subject = fmt.Sprintf("%s %q", e.Type, e.Name)
 		if e.Owner != "" && s.User(e.Owner) == nil {
 			r.addDangling("%s (%d) belongs to %q, which does not exist", subject, e.ID, e.Owner)
 		}
+	}
+	if x.MayBeQuarantined() {
+		return
 	}
 	for _, d := range x.Dangling(existing) {
 		if d.Part != "" {

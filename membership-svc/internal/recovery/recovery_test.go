@@ -63,6 +63,15 @@ func TestContradictionsAreFound(t *testing.T) {
 		{"a policy for nobody", func(_ *metagroup.State, c *catalog.Collection) {
 			c.Policies = []catalog.Policy{{Name: "p", Roles: []catalog.ID{16399}}}
 		}, false, "role 16399 does not exist"},
+		{"a schedule of nobody", func(s *metagroup.State, _ *catalog.Collection) {
+			s.Catalog = catalog.Edit(s.Catalog).Put(catalog.Schedules.Put(&catalog.Schedule{ID: 16398, Name: "j", Owner: "x"})).Snapshot(2)
+		}, false, `schedule "j" (16398) belongs to "x"`},
+		{"a stream of nothing", func(s *metagroup.State, _ *catalog.Collection) {
+			stream := &catalog.Stream{ID: 16398, Name: "s", Tables: []catalog.StreamTable{{Table: 16399}}}
+			s.Catalog = catalog.Edit(s.Catalog).Put(catalog.Streams.Put(stream)).Snapshot(2)
+		}, false, "neither the table nor its change log exists"},
+		{"changes that are needed but not logged", func(_ *metagroup.State, c *catalog.Collection) { c.Changes = true }, false, "are not captured"},
+		{"a log without a record", func(_ *metagroup.State, c *catalog.Collection) { c.Log = 16397 }, false, "change log 16397 does not exist"},
 		{"a job over nothing", func(s *metagroup.State, _ *catalog.Collection) { s.Jobs[1].Collection = 99 }, false, "which no longer exists"},
 	} {
 		t.Run(x.name, func(t *testing.T) {

@@ -21,9 +21,15 @@ type Snapshot struct {
 	credentials map[string]*Credential
 	retention   map[catalog.ID]catalog.RetentionPolicy
 	triggers    map[catalog.ID]Triggers
+
+	streams        map[catalog.ID]*catalog.Stream
+	groups         map[catalog.ID]*catalog.Group
+	schedules      map[catalog.ID]*catalog.Schedule
+	streamingViews map[catalog.ID]*catalog.Collection
+	alerts         map[catalog.ID]*catalog.Collection
 }
 
-// Registries holds the access registries of one process. Their addresses never change, and they are
+// Registries holds the registries of one process. Their addresses never change, and they are
 // safe for concurrent use.
 type Registries struct {
 	Roles       *Registry[string, *Role]
@@ -34,6 +40,12 @@ type Registries struct {
 	Credentials *Registry[string, *Credential]
 	Retention   *Registry[catalog.ID, catalog.RetentionPolicy]
 	Triggers    *Registry[catalog.ID, Triggers]
+
+	Streams        *Registry[catalog.ID, *catalog.Stream]
+	Groups         *Registry[catalog.ID, *catalog.Group]
+	Schedules      *Registry[catalog.ID, *catalog.Schedule]
+	StreamingViews *Registry[catalog.ID, *catalog.Collection]
+	Alerts         *Registry[catalog.ID, *catalog.Collection]
 
 	all     []registry
 	mu      sync.Mutex // serializes updates of now
@@ -61,6 +73,7 @@ func NewRegistries() *Registries {
 		builtFrom(catalog.Collections)
 	rs.Triggers = addRegistry(rs, "triggers", loadTriggers, func(r *Snapshot) *map[catalog.ID]Triggers { return &r.triggers }).
 		builtFrom(catalog.Collections, catalog.Types)
+	rs.addEventRegistries()
 	rs.now.Store(rs.buildSnapshot(new(Snapshot), new(catalog.Snapshot)))
 	return rs
 }
@@ -86,6 +99,16 @@ func (rs *Registries) For(snap *catalog.Snapshot) *Snapshot {
 		rs.now.Store(rs.buildSnapshot(r, snap.Committed()))
 	}
 	return rs.now.Load()
+}
+
+// At is like For, but the result is never newer than snap either. Callers that compare two catalog
+// snapshots need that.
+func (rs *Registries) At(snap *catalog.Snapshot) *Snapshot {
+	r := rs.For(snap)
+	if r.from.Schema == snap.Schema {
+		return r
+	}
+	return rs.buildSnapshot(r, snap.Committed())
 }
 
 // buildSnapshot builds the Snapshot for a catalog snapshot. Unchanged registries are shared with old.

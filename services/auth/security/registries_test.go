@@ -21,6 +21,10 @@ func withAll(n int) *catalog.Snapshot {
 		table.Triggers = []catalog.Trigger{{Events: catalog.InsertEvent, Mode: catalog.FiresOnOrigin}}
 		b.PutUser(&catalog.User{ID: id, Name: name, SCRAM: "verifier"}).PutCollection(table)
 		b.Put(catalog.ACLs.Put(&catalog.ACL{Object: table.Object(), Grants: []catalog.Grant{{Grantee: id, Privileges: catalog.SelectPrivilege}}}))
+		b.Put(catalog.Streams.Put(&catalog.Stream{ID: id + 2, Name: name})).Put(catalog.Groups.Put(&catalog.Group{ID: id + 3, Name: name}))
+		b.Put(catalog.Schedules.Put(&catalog.Schedule{ID: id + 4, Name: name}))
+		b.PutCollection(&catalog.Collection{ID: id + 5, Version: 1, Name: name + "_view", View: &catalog.View{Streaming: &catalog.Streaming{}}})
+		b.PutCollection(&catalog.Collection{ID: id + 6, Version: 1, Name: name + "_alert", View: &catalog.View{Alert: &catalog.Alert{}}})
 		b.Put(catalog.APIKeys.Put(&catalog.APIKey{Name: name, Role: id}))
 		b.Put(catalog.Denials.Put(&catalog.Denial{Denied: catalog.Denied{Role: id}}))
 	}
@@ -34,6 +38,7 @@ type spoilable interface {
 	// spoil corrupts an entry that catalog more has and few lacks, and returns the expected finding.
 	spoil(how string, few, more *catalog.Snapshot) Drift
 	identity() uintptr
+	ClearAndInstallFrom(*catalog.Snapshot)
 }
 
 func (g *Registry[K, V]) spoil(how string, few, more *catalog.Snapshot) Drift {
@@ -75,6 +80,33 @@ func TestEachRegistryIsRepaired(t *testing.T) {
 				t.Errorf("%v: it is not repaired", want)
 			}
 		}
+	}
+}
+
+func TestEachRegistryCanBeReinstalledAlone(t *testing.T) {
+	for i := range NewRegistries().all {
+		rs, store := NewRegistries(), withAll(2)
+		rs.For(store)
+		registry := rs.all[i].(spoilable)
+		damage := registry.spoil("it was missing", withAll(1), withAll(2))
+		registry.ClearAndInstallFrom(store)
+		if found := rs.Repair(func() *catalog.Snapshot { return store }); found != nil {
+			t.Errorf("after %v was reinstalled: found %v", damage, found)
+		}
+	}
+}
+
+func TestAtShowsAnOlderCatalogAsItWas(t *testing.T) {
+	rs, old := NewRegistries(), withAll(1)
+	now := catalog.Edit(old).Put(catalog.Schedules.Put(&catalog.Schedule{ID: catalog.FirstID + 100})).Snapshot(2)
+	if got := len(rs.At(now).Schedules()); got != 2 {
+		t.Errorf("got %d schedules now, want 2", got)
+	}
+	if got := len(rs.At(old).Schedules()); got != 1 {
+		t.Errorf("got %d schedules in the older catalog, want 1", got)
+	}
+	if got := len(rs.For(old).Schedules()); got != 2 {
+		t.Errorf("At has set the registries back to %d schedules", got)
 	}
 }
 

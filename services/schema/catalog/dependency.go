@@ -188,14 +188,15 @@ func (r Record) Dangling(existing Targets) (dangling []Dependency) {
 	return dangling
 }
 
-// GrantsAccess reports whether the record does nothing but allow access. Only such a record may be
-// repaired automatically, because removing another one could lose data or lift a restriction.
-func (r Record) GrantsAccess() bool {
+// MayBeQuarantined reports whether the record may be repaired automatically if it dangles. That is
+// true if it only allows access, or is useless without its target. Removing any other record could
+// lose data or lift a restriction.
+func (r Record) MayBeQuarantined() bool {
 	k := kinds[r.Kind]
-	return k != nil && k.onlyGrantsAccess()
+	return k != nil && k.mayBeQuarantined()
 }
 
-// WithoutDangling returns what may replace a record that GrantsAccess and has dangling dependencies.
+// WithoutDangling returns what may replace a record that MayBeQuarantined and has dangling dependencies.
 // The result has no value, unless only some grants of the record dangle. It then keeps the record
 // even without any grant, because an object without an ACL would get its default privileges back.
 func (r Record) WithoutDangling(existing Targets) Record {

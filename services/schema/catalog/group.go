@@ -8,7 +8,7 @@ import (
 // Groups holds the consumer groups.
 var Groups = defineKind(Kind[Group]{
 	name: "consumer", key: func(g *Group) string { return g.ID.Key() }, id: func(g *Group) ID { return g.ID },
-	header: (*Group).header, references: (*Group).walkReferences,
+	header: (*Group).header, references: (*Group).walkReferences, uselessAlone: true,
 })
 
 // MaxPartitions limits the partitions of a consumer group.

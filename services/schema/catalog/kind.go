@@ -52,8 +52,10 @@ type Kind[V any] struct {
 	target func(*V) Target
 	// references reports everything that a record refers to. It is nil if there is nothing.
 	references func(*V, walker)
-	// grantsAccess is set if records do nothing but allow access; see Record.GrantsAccess.
+	// grantsAccess is set if records do nothing but allow access; see Record.MayBeQuarantined.
 	grantsAccess bool
+	// uselessAlone is set if a record has no effect and keeps no data once one of its targets is missing.
+	uselessAlone bool
 	// grants returns the list of grants in a record. It is nil if records have none.
 	grants func(*V) *[]Grant
 }
@@ -75,7 +77,7 @@ type kind interface {
 	targetOf(value any) (Target, bool)
 	hasReferences() bool
 	walkReferences(value any, w walker)
-	onlyGrantsAccess() bool
+	mayBeQuarantined() bool
 	withGrants(value any, keep func(Grant) bool) any
 }
 
@@ -169,7 +171,7 @@ func (k *Kind[V]) idOf(value any) ID {
 func (k *Kind[V]) affectsPlacement() bool    { return k.placement }
 func (k *Kind[V]) hasHeader() bool           { return k.header != nil }
 func (k *Kind[V]) hasReferences() bool       { return k.references != nil }
-func (k *Kind[V]) onlyGrantsAccess() bool    { return k.grantsAccess }
+func (k *Kind[V]) mayBeQuarantined() bool    { return k.grantsAccess || k.uselessAlone }
 func (k *Kind[V]) recordOf(value any) Record { return k.Put(value.(*V)) }
 
 // clone returns a deep copy of a value, made through its stored form.

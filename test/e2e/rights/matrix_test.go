@@ -66,6 +66,9 @@ const matrixObjects = `
 	CREATE PROPERTY GRAPH g VERTEX TABLES (t) EDGE TABLES (t AS loops SOURCE KEY (id) REFERENCES t DESTINATION KEY (id) REFERENCES t);
 	CREATE VIEW shown AS SELECT id FROM t;
 	CREATE MATERIALIZED VIEW kept AS SELECT id FROM t;
+	CREATE TABLE watched (id int PRIMARY KEY);
+	CREATE CHANGE STREAM watcher ON watched;
+	GRANT ALL ON CHANGE STREAM watcher TO m_granted, m_policy, m_denied;
 	GRANT ALL ON ALL TABLES IN SCHEMA m TO m_granted, m_policy, m_denied;
 	GRANT ALL ON s TO m_granted, m_policy, m_denied;`
 
@@ -191,6 +194,12 @@ var statements = map[string]map[string]privilegeLevel{
 	"CreateRetentionPolicy": {"CREATE RETENTION POLICY made ON m.ts DROP AFTER '1 day'": owner},
 	"AlterRetentionPolicy":  {"ALTER RETENTION POLICY retention ON m.expiring PAUSE": owner},
 	"DropRetentionPolicy":   {"DROP RETENTION POLICY retention ON m.expiring": owner},
+
+	"CreateStream": {"CREATE CHANGE STREAM m.made ON m.watched": owner, "SHOW CHANGE STREAMS": anybody, "ALTER TABLE m.watched SET (changes = on)": owner},
+	"AlterStream": {
+		"ALTER CHANGE STREAM m.watcher SET (retention = '1h')": owner, "ALTER CHANGE STREAM m.watcher OWNER TO nodedb": superuser,
+		"COMMENT ON CHANGE STREAM m.watcher IS 'mine'": owner, "DROP CHANGE STREAM m.watcher": owner, "TRUNCATE m.watched": granted,
+	},
 
 	"CreateSchedule": {"CREATE SCHEDULE made CRON '@yearly' AS SELECT 1": superuser},
 	"AlterSchedule":  {"ALTER SCHEDULE m_yearly PAUSE": owner},
