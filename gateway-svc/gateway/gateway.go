@@ -8,6 +8,7 @@ import (
 	"fmt"
 
 	"nodedb.internal/gateway-svc/internal/executor"
+	"nodedb.internal/gateway-svc/internal/feed"
 	"nodedb.internal/gateway-svc/internal/locks"
 	"nodedb.internal/gateway-svc/internal/notify"
 	"nodedb.internal/gateway-svc/internal/pgcatalog"
@@ -94,8 +95,9 @@ func (g *Gateway) Build(env *process.Env) error {
 		return nil
 	})
 	held := locks.New(coordinator.Router(), env.Node(), env.Clustered())
+	feeds := feed.New(feed.Deps{Shards: coordinator.Router(), Timestamps: coordinator, Catalog: g.catalog, Memory: env.QueryMemory(), Metrics: env.Metrics()})
 	server := executor.New(g.cfg.API, executor.Deps{
-		Catalog: g.catalog, Registries: env.Registries(), Members: members, Coordinator: coordinator, Plans: plans, Stats: figures,
+		Catalog: g.catalog, Registries: env.Registries(), Members: members, Coordinator: coordinator, Feed: feeds, Plans: plans, Stats: figures,
 		Virtual: pgcatalog.New(), Objects: pgcatalog.NewObjects, Sequences: numbers, Locks: held, Peers: env.Peers, Secrets: env.Secrets, Notifier: office,
 		SecurityAdmin: env.Steward(), Lease: env.Lease(),
 		Memory: env.QueryMemory(), Metrics: executor.NewMetrics(env.Metrics()), Logger: env.Logger(),
@@ -124,6 +126,7 @@ func (g *Gateway) Build(env *process.Env) error {
 	env.Go(lifecycle.RegistryWarmup, "statistics", figures.Run)
 	// The coordinator keeps renewing transactions until the last client has disconnected.
 	env.Go(lifecycle.RegistryWarmup, "transactions", coordinator.Run, process.StopIn(lifecycle.DrainingControlPlane))
+	env.Go(lifecycle.RegistryWarmup, "change logs", feeds.Run, process.StopIn(lifecycle.DrainingControlPlane))
 	env.Go(lifecycle.RegistryWarmup, "locks", held.Run, process.StopIn(lifecycle.DrainingControlPlane))
 	env.Go(lifecycle.RegistryWarmup, "lost messages", server.Warn, process.StopIn(lifecycle.DrainingControlPlane))
 	if members := env.Liveness(); members != nil {
@@ -138,7 +141,7 @@ func (g *Gateway) Build(env *process.Env) error {
 		// Other gateways take over the sessions that this one refuses.
 		env.Leave("open transactions", server.Leave)
 	}
-	buildTasks(taskDeps{env: env, coordinator: coordinator, server: server})
+	buildTasks(taskDeps{env: env, coordinator: coordinator, feeds: feeds, server: server})
 	env.Serve(server)
 	return nil
 }

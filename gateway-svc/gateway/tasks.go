@@ -5,6 +5,7 @@ import (
 
 	"nodedb.internal/gateway-svc/internal/event"
 	"nodedb.internal/gateway-svc/internal/executor"
+	"nodedb.internal/gateway-svc/internal/feed"
 	"nodedb.internal/gateway-svc/internal/retention"
 	"nodedb.internal/gateway-svc/internal/schedule"
 	"nodedb.internal/gateway-svc/internal/txn"
@@ -19,6 +20,7 @@ import (
 type taskDeps struct {
 	env         *process.Env
 	coordinator *txn.Coordinator
+	feeds       *feed.Feed
 	server      *executor.Gateway
 	runner      *event.Runner
 }

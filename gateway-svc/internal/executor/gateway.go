@@ -10,6 +10,7 @@ import (
 	"time"
 
 	"nodedb.internal/gateway-svc/internal/event"
+	"nodedb.internal/gateway-svc/internal/feed"
 	"nodedb.internal/gateway-svc/internal/locks"
 	"nodedb.internal/gateway-svc/internal/notify"
 	"nodedb.internal/gateway-svc/internal/physical"
@@ -63,6 +64,7 @@ type Deps struct {
 	SecurityAdmin rpcclient.SecurityAdmin // if nil, privilege changes are not confirmed
 	Lease         *security.Lease
 	Coordinator   *txn.Coordinator
+	Feed          *feed.Feed // if nil, a Feed that cannot wait for changes
 	Plans         *plancache.Cache
 	Stats         *statcache.Cache // if nil, there are no statistics
 	// Virtual provides the tables of pg_catalog and information_schema. It may be nil.
@@ -123,6 +125,9 @@ func New(cfg Config, deps Deps) *Gateway {
 	}
 	if deps.Locks == nil {
 		deps.Locks = locks.New(deps.Coordinator.Router(), "", false)
+	}
+	if deps.Feed == nil {
+		deps.Feed = feed.New(feed.Deps{Shards: deps.Coordinator.Router(), Timestamps: deps.Coordinator, Catalog: deps.Catalog})
 	}
 	g := &Gateway{cfg: cfg, deps: deps, log: deps.Logger}
 	g.open.init(cfg.OpenSessions)

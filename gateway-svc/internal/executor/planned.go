@@ -306,7 +306,7 @@ func (x *execution) runBoundPlan(ctx context.Context, p *physical.Prepared, para
 	n, err := x.runIntoSink(ctx, p, remote, &physical.Execution{
 		Nesting: st.Nesting, C: c, Remote: remote, Snapshot: x.view.snap, Memory: memory,
 		Input: input, BufferInput: x.readsNeedIsolation(p), SessionObjects: x.req.SessionObjects, Sizes: x.g.deps.Stats,
-		TextStats: &x.g.textStats, OldSnapshot: at != 0, Nested: x.nested != nil,
+		TextStats: &x.g.textStats, OldSnapshot: at != 0, Nested: x.nested != nil, Changes: statementChanges{x},
 	})
 	if x.nested != nil && errors.Is(err, errLoopLeft) ||
 		x.nested == nil && !st.Shape.Nests && closedByClient(ctx, p.Shape, err) || x.refused && remote.Committed() {

@@ -44,7 +44,8 @@ func statementHandlers() []statementHandler {
 		handler[*ast.Fetch]{run: (*execution).runFetch, describe: (*execution).describeFetch},
 		handler[*ast.CloseCursor]{run: withoutContext((*execution).closeCursor)},
 
-		// Notifications.
+		// Notifications and live queries. Turning capture on for a live query is safe to repeat.
+		handler[*ast.LiveSelect]{run: (*execution).runLive, describe: (*execution).describeLive, effect: noEffect, takesParams: true},
 		handler[*ast.Listen]{run: withoutContext((*execution).runListen)},
 		handler[*ast.Unlisten]{run: withoutContext((*execution).runUnlisten)},
 		handler[*ast.Notify]{run: withoutContext((*execution).runNotify)},

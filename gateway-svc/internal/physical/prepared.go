@@ -221,6 +221,7 @@ type Execution struct {
 	SessionObjects *rpcclient.SessionObjects
 	Sizes          Sizes            // may be nil
 	TextStats      *textstats.Cache // may be nil
+	Changes        ChangeReader     // may be nil
 	// Nesting must be set if the plan has Shape.Nests, or if one of its Cascades can reach a trigger.
 	Nesting *Nesting
 

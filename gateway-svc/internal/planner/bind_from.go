@@ -84,7 +84,12 @@ func (b *binder) fromItem(s *scope, t ast.TableExpr, left []*scopeItem) (logical
 		if call := graphCall(t); call != nil {
 			return newGraphBinder(b, s, left).bindFunction(s, t, call)
 		}
+		if call := b.changesCall(t); call != nil {
+			return b.bindChanges(s, t, call, left)
+		}
 		return b.funcTable(s, t, left)
+	case *ast.Changes:
+		return b.bindTopicRead(s, t, left)
 	case *ast.GraphTable:
 		return newGraphBinder(b, s, left).bindTable(s, t)
 	case *ast.Join:

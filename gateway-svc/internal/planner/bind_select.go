@@ -28,6 +28,9 @@ func (b *binder) bindQuery(s *scope, q *ast.Select, want []value.Type) (logical.
 	if q.WithTies {
 		return nil, b.unsupportedError(q.Pos(), "WITH TIES is not supported")
 	}
+	if err := b.noteChangeRead(s, q); err != nil {
+		return nil, err
+	}
 	if err := b.bindWith(s, q.With); err != nil {
 		return nil, err
 	}

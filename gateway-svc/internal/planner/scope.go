@@ -41,6 +41,8 @@ type scope struct {
 	// literals and parameters.
 	open bool
 	ctes *cteScope
+	// changeQuery is the query itself if its FROM clause is only a change stream or a topic.
+	changeQuery *ast.Select
 }
 
 // withoutSetCalls returns a copy of the scope in which set-returning calls are not allowed. The
@@ -85,6 +87,7 @@ const (
 	clauseProperty
 	clauseCall
 	clauseTriggerWhen
+	clauseLive
 )
 
 // clauseNames holds PostgreSQL's names for the clauses, as in "aggregate functions are not allowed
@@ -99,7 +102,7 @@ var clauseNames = [...]string{
 	clauseCall: "CALL arguments", clauseFilter: "FILTER", clauseFunctionFrom: "functions in FROM",
 	clauseExecute: "EXECUTE parameters", clauseMergeWhen: "MERGE WHEN conditions", clausePolicy: "policy expressions",
 	clauseGraph: "GRAPH_TABLE", clauseProperty: "property expressions",
-	clauseTriggerWhen: "trigger WHEN conditions",
+	clauseTriggerWhen: "trigger WHEN conditions", clauseLive: "LIVE SELECT",
 }
 
 // scopeItem is an item of FROM.

@@ -307,7 +307,7 @@ func (p *parser) functionTail(f *ast.FuncTable) {
 		return
 	case p.accept(kwAs):
 		f.Alias = ast.Alias{At: at, Name: p.colID()}
-	case p.k.isColID():
+	case p.k.isColID() && !p.isWaitClause():
 		f.Alias = ast.Alias{At: at, Name: p.consume()}
 	default:
 		return
@@ -387,7 +387,7 @@ func (p *parser) parseAlias() ast.Alias {
 		}
 		p.next()
 		a.Name = p.colID()
-	case p.k.isColID():
+	case p.k.isColID() && !p.isWaitClause():
 		a.Name = p.consume()
 	default:
 		return ast.Alias{}

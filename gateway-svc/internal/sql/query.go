@@ -152,6 +152,8 @@ func (p *parser) queryTail(q *ast.Select, with *ast.With) *ast.Select {
 		case (p.k == kwLimit || p.k == kwOffset || p.k == kwFetch) && !limits:
 			limits = true
 			p.parseLimit(q)
+		case p.isWord(0, "wait") && q.Wait == nil:
+			p.parseWait(q)
 		default:
 			p.checkTies(q)
 			return q

@@ -174,7 +174,7 @@ func (p *parser) nodeDBStatement(at ast.At) ast.Stmt {
 		}
 	case "live":
 		if second == "select" {
-			return p.skipUnsupported(at, "LIVE SELECT")
+			return p.liveSelect(at)
 		}
 	case "deny", "allow":
 		switch second {

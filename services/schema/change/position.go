@@ -81,6 +81,9 @@ func (p Position) Collection() catalog.ID {
 	return catalog.ID(binary.BigEndian.Uint32([]byte(p[timestampLen:classAt])))
 }
 
+// Class returns the class in the position of a record.
+func (p Position) Class() Class { return Class(p[classAt]) }
+
 // Key returns the key in the position of a record.
 func (p Position) Key() []byte { return []byte(p[keyAt:]) }
 

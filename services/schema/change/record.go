@@ -40,9 +40,11 @@ const (
 	// TimeRange says that rows of a time series were written or deleted. The series engine defines
 	// its key and images.
 	TimeRange
+	// Snapshot is a row that a gateway has read from a table for a consumer. It is never stored.
+	Snapshot
 )
 
-func (c Class) valid() bool { return Mark <= c && c <= TimeRange }
+func (c Class) valid() bool { return Mark <= c && c <= Snapshot }
 
 // Body is the part of a record that its position does not hold.
 type Body struct {

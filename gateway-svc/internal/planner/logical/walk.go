@@ -118,6 +118,8 @@ func MapOwnExprs(r Rel, f func(expr.Expr) (expr.Expr, error)) error {
 		}
 	case *Traversal:
 		list(r.Args)
+	case *Source:
+		list(r.Args)
 	case *Project:
 		list(r.Exprs)
 	case *Filter:

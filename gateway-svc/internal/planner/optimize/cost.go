@@ -198,7 +198,7 @@ func (lo *Lowerer) computeEstimate(r logical.Rel) (e logical.Estimate) {
 		return logical.Estimate{Rows: float64(len(r.Rows))}
 	case *logical.Traversal:
 		return r.Plan.Estimate(r, traversalLowerer{lo})
-	case *logical.WorkRead:
+	case *logical.WorkRead, *logical.Source:
 		return logical.Estimate{Rows: defaultElements}
 	case *logical.CTERead:
 		if e = lo.estimate(logical.InlineCTE(r)); !r.CTE.IsInlined() {

@@ -58,7 +58,7 @@ func (opt *Optimizer) isRereadable(r logical.Rel, size *int) bool {
 	switch r := r.(type) {
 	case *logical.Scan:
 		ok = r.Lock == plan.NoLock && r.Collection.Engine.Has(catalog.Lookups)
-	case *logical.Lock, *logical.Limit: // a limit may return different rows each time
+	case *logical.Lock, *logical.Limit, *logical.Source: // a limit or a source may return different rows each time
 		ok = false
 	case *logical.Traversal: // Its inputs do not count, because they are not planned again for each join order.
 		below, ok = nil, !opt.CallsVolatile(r)

@@ -73,6 +73,8 @@ func (lo *Lowerer) lowerAsIs(r logical.Rel, need logical.ColumnSet) (Lowered, er
 		return lo.lowerVirtualScan(r, need)
 	case *logical.Values:
 		return lo.lowerValues(r)
+	case *logical.Source:
+		return lo.lowerSource(r)
 	case *logical.SetFunc:
 		return lo.lowerSetFunc(r, need)
 	case *logical.Project:

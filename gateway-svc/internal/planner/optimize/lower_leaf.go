@@ -29,6 +29,18 @@ func (lo *Lowerer) lowerValues(r *logical.Values) (Lowered, error) {
 	return Lowered{Node: n, cols: cols}, nil
 }
 
+func (lo *Lowerer) lowerSource(r *logical.Source) (Lowered, error) {
+	args, err := lo.compileAll(r.Args, nil)
+	if err != nil {
+		return Lowered{}, err
+	}
+	l := Lowered{Node: r.Node(args)}
+	for _, c := range r.Out {
+		l.cols = append(l.cols, c.ID)
+	}
+	return l, nil
+}
+
 func (lo *Lowerer) lowerSetFunc(r *logical.SetFunc, need logical.ColumnSet) (Lowered, error) {
 	var args []expr.Expr
 	for _, c := range r.Calls {

@@ -114,7 +114,7 @@ func (q *SQL) Expr() ast.Expr {
 // OnlyExpr returns the expression of a query that consists of nothing else, or nil.
 func OnlyExpr(q *ast.Select) ast.Expr {
 	if q == nil || len(q.Targets) != 1 || q.With != nil || q.Distinct || q.Into != nil || q.From != nil || q.AsOf != nil || q.Where != nil ||
-		q.GroupBy != nil || q.Having != nil || q.Windows != nil || q.OrderBy != nil || q.Limit != nil || q.Offset != nil || q.Locking != nil {
+		q.GroupBy != nil || q.Having != nil || q.Windows != nil || q.OrderBy != nil || q.Limit != nil || q.Offset != nil || q.Locking != nil || q.Wait != nil {
 		return nil
 	}
 	switch x := q.Targets[0].X.(type) {

@@ -43,6 +43,7 @@ type Select struct {
 	Offset   Expr
 	WithTies bool // FETCH FIRST ... WITH TIES
 	Locking  []Locking
+	Wait     Expr // how long a read of a change stream or a topic waits for an event; may be nil
 }
 
 // Target is one entry of a select list or RETURNING list. For a star, X is a ColumnRef or a

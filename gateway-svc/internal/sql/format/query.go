@@ -65,6 +65,10 @@ func (f *formatter) writeClauses(q *ast.Select) {
 		}
 		f.add([...]string{"", " NOWAIT", " SKIP LOCKED"}[l.Wait])
 	}
+	if q.Wait != nil {
+		f.add(" WAIT ")
+		f.writeExpr(q.Wait)
+	}
 }
 
 // writeSetOperand writes one input of a set operation, in parentheses if necessary.
