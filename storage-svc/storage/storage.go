@@ -11,6 +11,7 @@ import (
 	"sync"
 	"time"
 
+	"github.com/cockroachdb/pebble/v2/vfs"
 	"github.com/prometheus/client_golang/prometheus"
 
 	"nodedb.internal/services/base/config"
@@ -226,7 +227,7 @@ func (s *Service) openShards(ctx context.Context) error {
 			Behind:         writebehind.NewBudget(writebehind.DefaultBytes),
 			Memory:         s.memory, Runtimes: s.runtimes, Shadows: s.api.Shadows,
 			Space:  func() error { return diskFull(wal) },
-			Logger: s.log, Metrics: s.metrics, Fatal: s.fatal, IsAlive: s.lives, OnLeadership: led, Config: s.cfg.shardConfig(wal.Space().Total),
+			Logger: s.log, Metrics: s.metrics, Fatal: s.fatal, IsAlive: s.lives, OnLeadership: led, Config: s.cfg.shardConfig(diskBytes(s.dir)),
 		},
 	})
 	if err := h.Open(ctx); err != nil {
@@ -271,6 +272,15 @@ func (s *Service) transferLeadership(ctx context.Context) error {
 	}
 	wg.Wait()
 	return err
+}
+
+// diskBytes returns the size of the disk that holds a directory, or 0 if the file system does not report it.
+func diskBytes(dir string) uint64 {
+	usage, err := vfs.Default.GetDiskUsage(dir)
+	if err != nil {
+		return 0
+	}
+	return usage.TotalBytes
 }
 
 // diskFull returns the error for writes while the disk is full, and otherwise nil.

@@ -51,8 +51,8 @@ type Space struct {
 	// Low tells the log's user to reject operations that add data and to continue those that free
 	// space, such as snapshots and truncation. It is cleared automatically.
 	Low bool
-	// Total, Free and Reserve are in bytes. They are 0 if the file system does not report its usage.
-	Total, Free, Reserve uint64
+	// Free and Reserve are in bytes. Both are 0 if the file system does not report its usage.
+	Free, Reserve uint64
 	// Refused is the error that prevented preparing the next segment, or nil.
 	Refused error
 }

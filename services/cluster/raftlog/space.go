@@ -20,7 +20,7 @@ func (l *Log) measureSpace() {
 	was := l.space
 	l.mu.Unlock()
 	if u, err := l.fs.GetDiskUsage(l.dir); err == nil && u.TotalBytes > 0 {
-		now.Total, now.Free = u.TotalBytes, u.AvailBytes
+		now.Free = u.AvailBytes
 		now.Reserve = max(l.reserve(u.TotalBytes), 2*uint64(l.opts.SegmentSize))
 		// Apply hysteresis: clearing Low requires more free space than setting it.
 		need := now.Reserve
