@@ -86,7 +86,8 @@ type Watch struct {
 	// After is a timestamp. The watch is ready once the log has a resolved record above it.
 	After uint64
 	// Held is set if After is a resolved timestamp that something held back. The watch is then also
-	// ready once the resolved timestamp can pass After, which an abort causes too.
+	// ready once the resolved timestamp can pass After, which an abort causes too. The held watches of
+	// one request share the lowest resolved timestamp of their logs, as the logs of one read do.
 	Held bool
 }
 

@@ -3,6 +3,7 @@ package shard
 import (
 	"cmp"
 	"context"
+	"math"
 	"slices"
 	"time"
 
@@ -106,8 +107,16 @@ func (cl *changeLogs) pinWatched(req *wire.ExecuteRequest, watches []change.Watc
 	if err := s.lead.checkRequest(req); err != nil {
 		return nil, nil, err
 	}
+	held := uint64(math.MaxUint64)
 	for i, w := range watches {
-		limits[i] = cl.resolvable(w.Log)
+		if limits[i] = cl.resolvable(w.Log); w.Held {
+			held = min(held, limits[i])
+		}
+	}
+	for i, w := range watches {
+		if w.Held { // A read of several logs cannot advance until all of them can.
+			limits[i] = held
+		}
 	}
 	store, err := s.db.NewIter(nil)
 	return limits, store, err
