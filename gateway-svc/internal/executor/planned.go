@@ -243,7 +243,7 @@ func (x *execution) runBoundPlan(ctx context.Context, p *physical.Prepared, para
 	if p.Shape.Calls { // The functions read too.
 		st.Shape.Reads = physical.Many
 	}
-	if p.AsOf != nil {
+	if st.AsOf = p.AsOfTimestamp; p.AsOf != nil {
 		if st.AsOf, err = asOf(c, p.AsOf); err != nil {
 			return err
 		}

@@ -84,6 +84,8 @@ type Prepared struct {
 	// AsOf computes the time of AS OF SYSTEM TIME from the parameters. It is nil without that
 	// clause.
 	AsOf *exec.Compiled
+	// AsOfTimestamp, unless it is 0, is the timestamp at which a plan of the server itself reads.
+	AsOfTimestamp uint64
 	// CopyIn describes the columns that COPY FROM reads from Execution.Input. It is nil for other
 	// statements.
 	CopyIn []rpcclient.Column

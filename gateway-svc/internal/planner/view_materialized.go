@@ -4,6 +4,7 @@ import (
 	"slices"
 
 	"nodedb.internal/gateway-svc/internal/physical"
+	"nodedb.internal/gateway-svc/internal/planner/logical"
 	"nodedb.internal/gateway-svc/internal/sql/ast"
 	"nodedb.internal/gateway-svc/internal/viewdef"
 	"nodedb.internal/services/base/dberr"
@@ -48,6 +49,11 @@ func (b *binder) planMaterialized(p *physical.Prepared, q *ast.CreateTableAs) er
 		addNotice(p, dberr.DuplicateTable, "relation \"%s\" already exists, skipping", c.Name)
 		return nil
 	}
+	if q.Streaming {
+		if err := b.defineStreaming(p, c, q); err != nil {
+			return err
+		}
+	}
 	p.Changes = append(p.Changes, &catalog.Change{CreateCollection: &catalog.CreateCollection{Collection: *c}})
 	return nil
 }
@@ -62,7 +68,11 @@ func Refreshable(c *catalog.Collection, q *ast.Refresh) error {
 		return dberr.New(dberr.FeatureNotSupported, "\"%s\" is not a materialized view", c.Name)
 	case !c.Engine.Has(catalog.Updates):
 		return dberr.New(dberr.WrongObjectType, "\"%s\" is not a table or materialized view", c.Name)
-	case !q.Concurrently:
+	case q.Rebuild && !c.IsStreamingView():
+		return dberr.New(dberr.WrongObjectType, "\"%s\" is not a streaming materialized view", c.Name)
+	case c.IsStreamingView() && q.WithNoData:
+		return notStreamable("WITH NO DATA")
+	case c.IsStreamingView(), !q.Concurrently:
 	case c.View.Unpopulated:
 		return dberr.New(dberr.FeatureNotSupported, "CONCURRENTLY cannot be used when the materialized view is not populated")
 	case q.WithNoData:
@@ -116,6 +126,11 @@ func (b *binder) fillView(p *physical.Prepared, c *catalog.Collection) error {
 	if err != nil {
 		return err
 	}
+	return b.fillViewFrom(p, c, r)
+}
+
+// fillViewFrom plans inserting the rows of r into a materialized view.
+func (b *binder) fillViewFrom(p *physical.Prepared, c *catalog.Collection, r logical.Rel) (err error) {
 	ins := &insertion{stmt: &ast.Insert{}, coll: c, input: map[uint32]int{}}
 	var row []expr.Expr
 	for i, col := range r.Columns() {

@@ -251,10 +251,10 @@ func (p *parser) materializedView(at ast.At, persistence ast.Persistence) ast.St
 	s := &ast.CreateTableAs{At: at, Materialized: true, Persistence: persistence}
 	s.IfNotExists = p.ifNotExists()
 	s.Name = p.parseName()
-	if p.isWord(0, "streaming") {
-		return p.skipUnsupported(at, "CREATE MATERIALIZED VIEW STREAMING")
-	}
 	s.Columns = p.optColumnList()
+	if s.Streaming = p.isWord(0, "streaming"); s.Streaming {
+		p.next()
+	}
 	p.tableAsTail(s)
 	return s
 }

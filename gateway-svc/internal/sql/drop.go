@@ -171,7 +171,9 @@ func (p *parser) parseRefresh() ast.Stmt {
 	p.expect(kwView)
 	s.Concurrently = p.accept(kwConcurrently)
 	s.Name = p.parseName()
-	if p.accept(kwWith) {
+	if s.Rebuild = p.isWord(0, "rebuild"); s.Rebuild {
+		p.next()
+	} else if p.accept(kwWith) {
 		s.WithNoData = p.accept(kwNo)
 		p.expect(kwData)
 	}

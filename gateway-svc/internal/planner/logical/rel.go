@@ -61,6 +61,8 @@ type (
 		Name  string
 		Out   []Column
 		Conds []expr.Expr
+		// KnownRows is the number of rows in Table, or 0 if that is unknown.
+		KnownRows int
 	}
 
 	// Values is a VALUES list.

@@ -193,7 +193,8 @@ func (lo *Lowerer) computeEstimate(r logical.Rel) (e logical.Estimate) {
 	case *logical.Scan:
 		return lo.pathCost(r, lo.bestPath(r))
 	case *logical.VirtualScan:
-		return logical.Estimate{Rows: max(1, minScanRows*lo.estimateSelectivity(r.Conds, logical.ColumnsOf(r))), Work: minScanRows * entryCost}
+		rows := float64(cmp.Or(r.KnownRows, minScanRows))
+		return logical.Estimate{Rows: max(1, rows*lo.estimateSelectivity(r.Conds, logical.ColumnsOf(r))), Work: rows * entryCost}
 	case *logical.Values:
 		return logical.Estimate{Rows: float64(len(r.Rows))}
 	case *logical.Traversal:

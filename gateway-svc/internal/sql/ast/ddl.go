@@ -136,6 +136,7 @@ type CreateTableAs struct {
 	IfNotExists  bool
 	Persistence  Persistence
 	Materialized bool // CREATE MATERIALIZED VIEW
+	Streaming    bool // CREATE MATERIALIZED VIEW ... STREAMING
 	Columns      []string
 	With         []Option
 	Using        string
@@ -358,6 +359,7 @@ type Refresh struct {
 	Name         Name
 	Concurrently bool
 	WithNoData   bool
+	Rebuild      bool // REBUILD, which makes a streaming view run its whole query
 }
 
 func (*CreateTable) stmt()    {}
