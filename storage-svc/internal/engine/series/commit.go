@@ -16,7 +16,7 @@ func inTransaction(r engine.Request) bool { return r.Wire().Txn.ID != (plan.TxnI
 // proposes them together with the idempotency key. It records the key even if there are no writes,
 // because a delayed copy of the request might find something to write.
 func (c *collection) commit(ctx context.Context, r engine.Request, writes []engine.Write, result engine.Result) (*wire.ExecuteReply, error) {
-	if inTransaction(r) {
+	if inTransaction(r) || r.Collection().Log != 0 && len(writes) > 0 { // A change record needs a commit timestamp.
 		return r.WriteWith(ctx, &statement{writes, result})
 	}
 	p := c.newProposal(writes)
@@ -41,7 +41,8 @@ const firstProvisionalStamp = 1 << 63
 // lastProvisionalStamp orders the uncommitted writes of all transactions in the process.
 var lastProvisionalStamp atomic.Uint64
 
-// statement adds batches or a marker to a transaction. It takes no locks, because its keys are new.
+// statement adds batches or a marker, and their change records, to a transaction. It takes no locks,
+// because its keys are new.
 type statement struct {
 	writes []engine.Write
 	result engine.Result
@@ -54,7 +55,9 @@ func (s *statement) Result() *engine.Result { return &s.result }
 // as the latest write. The shard replaces the stamp when the transaction commits.
 func (s *statement) Do(tx engine.Tx, i int) error {
 	w := &s.writes[i]
-	binary.BigEndian.PutUint64(w.Prefix[len(w.Prefix)-8:], firstProvisionalStamp|lastProvisionalStamp.Add(1))
+	if w.Stamped {
+		binary.BigEndian.PutUint64(w.Prefix[len(w.Prefix)-8:], firstProvisionalStamp|lastProvisionalStamp.Add(1))
+	}
 	tx.Put(w.Prefix, w.Value)
 	return nil
 }

@@ -38,6 +38,7 @@ func (c *collection) deleteRows(ctx context.Context, r engine.Request, op *plan.
 	var writes []engine.Write
 	if result.Affected > 0 {
 		writes = append(writes, c.stampedWrite(c.layout.MarkerKey(nil, 0), marker.Append(nil)))
+		writes = c.appendChange(writes, r.Collection(), timeRange{op.From, op.To - 1})
 	}
 	defer c.backlog.changed.Store(true)
 	return c.commit(ctx, r, writes, result)

@@ -9,6 +9,9 @@
 // enter the log, which for a transaction is when it commits, and the higher stamp wins. Series records
 // are written at once even in a transaction, because a series without rows appears in no result.
 //
+// If the collection has a change log, each ingest and DELETE also adds the time ranges that it covers to the
+// log, in the same log entry as its batches or its marker. Expiring slices adds nothing.
+//
 // # Maintenance
 //
 // One background task per leader seals batches into blocks, merges runs of blocks, and applies delete

@@ -65,7 +65,7 @@ func (c *collection) prepareIngest(ctx context.Context, r engine.Request, op *pl
 	for _, batch := range c.layout.EncodeBatches(rows, ids) {
 		writes = append(writes, c.stampedWrite(c.layout.BatchKey(nil, batch.Slice, 0), batch.Payload))
 	}
-	return writes, result, nil
+	return c.appendIngestChanges(writes, desc, rows.Times), result, nil
 }
 
 // stampedWrite returns the write of a batch or a marker. All of them name the same vshard, so

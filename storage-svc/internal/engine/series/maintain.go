@@ -35,13 +35,15 @@ type backlog struct {
 
 // add counts new batches, and reports whether they are enough to start a round early.
 func (b *backlog) add(batches []engine.Write) bool {
-	var size int64
+	var size, count int64
 	for i := range batches {
-		size += int64(len(batches[i].Value))
+		if batches[i].Stamped { // The others are change records.
+			size, count = size+int64(len(batches[i].Value)), count+1
+		}
 	}
 	b.changed.Store(true)
 	b.bytes.Add(size)
-	return b.newBytes.Add(size) >= sealBytes/2 || b.newBatches.Add(int64(len(batches))) >= sealBatches/2
+	return b.newBytes.Add(size) >= sealBytes/2 || b.newBatches.Add(count) >= sealBatches/2
 }
 
 func (l *leader) requestMaintenance() {
