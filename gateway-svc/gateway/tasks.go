@@ -8,6 +8,7 @@ import (
 	"nodedb.internal/gateway-svc/internal/feed"
 	"nodedb.internal/gateway-svc/internal/retention"
 	"nodedb.internal/gateway-svc/internal/schedule"
+	"nodedb.internal/gateway-svc/internal/streamview"
 	"nodedb.internal/gateway-svc/internal/txn"
 	"nodedb.internal/services/base/clock"
 	"nodedb.internal/services/base/lifecycle"
@@ -27,11 +28,14 @@ type taskDeps struct {
 
 // taskSources lists the features that have background tasks.
 func taskSources(d taskDeps) []event.Source {
-	series := &retention.Enforcer{Router: d.coordinator.Router(), Registries: d.env.Registries(), Clock: clock.Now, Timestamp: d.coordinator.Timestamp}
+	views := streamview.New(streamview.Deps{Catalog: d.env.Catalog(), Feed: d.feeds, Runner: d.runner, Logger: d.env.Logger(), Metrics: d.env.Metrics()})
+	d.server.UseStreamingViews(views)
+	series := &retention.Enforcer{Router: d.coordinator.Router(), Registries: d.env.Registries(), Clock: clock.Now, Timestamp: d.coordinator.Timestamp, Release: views.ReleaseSlices}
 	return []event.Source{
 		series.Source(),
 		retention.TableSource(d.env.Catalog().Current),
 		schedule.Source(d.server.RunScript, d.env.Metrics()),
+		views.Source(),
 	}
 }
 

@@ -24,7 +24,9 @@ func (x *execution) runSelect(ctx context.Context, s *ast.Select) error {
 }
 
 func (x *execution) runCreateTableAs(ctx context.Context, s *ast.CreateTableAs) error {
-	if s.Materialized {
+	if s.Streaming {
+		return x.defineTasks(ctx, func() error { return x.createMaterializedView(ctx, s) })
+	} else if s.Materialized {
 		return x.createMaterializedView(ctx, s)
 	}
 	return x.tableAs(ctx, s)

@@ -21,6 +21,7 @@ import (
 	"nodedb.internal/gateway-svc/internal/sql/ast"
 	"nodedb.internal/gateway-svc/internal/statcache"
 	"nodedb.internal/gateway-svc/internal/stmtstats"
+	"nodedb.internal/gateway-svc/internal/streamview"
 	"nodedb.internal/gateway-svc/internal/textstats"
 	"nodedb.internal/gateway-svc/internal/txn"
 	"nodedb.internal/services/auth/security"
@@ -105,6 +106,8 @@ type Gateway struct {
 	keyspaces   *keyspace.Runner
 	sessionless sessionlessRequests
 	tasks       *event.Runner // nil until UseTasks is called
+	// streamingViews is nil until UseStreamingViews is called.
+	streamingViews *streamview.Maintainer
 }
 
 var (

@@ -6,6 +6,7 @@ import (
 	"nodedb.internal/gateway-svc/internal/physical"
 	"nodedb.internal/gateway-svc/internal/planner"
 	"nodedb.internal/gateway-svc/internal/sql/ast"
+	"nodedb.internal/services/base/dberr"
 	"nodedb.internal/services/schema/catalog"
 	"nodedb.internal/services/sql/lock"
 )
@@ -33,6 +34,12 @@ func (x *execution) createMaterializedView(ctx context.Context, s *ast.CreateTab
 // refreshMaterializedView runs REFRESH MATERIALIZED VIEW. One transaction deletes the old rows and inserts the new
 // ones, so concurrent readers see the old rows. The table lock serializes concurrent refreshes.
 func (x *execution) refreshMaterializedView(ctx context.Context, s *ast.Refresh) error {
+	switch c, err := x.view.resolveTable(ctx, s.Name); {
+	case err != nil:
+		return err
+	case c.IsStreamingView():
+		return x.refreshStreamingView(ctx, c, s)
+	}
 	mode, steps := lock.AccessExclusive, []planner.RefreshStep{planner.Empty, planner.Fill, planner.Populate}
 	if s.Concurrently {
 		mode = lock.Exclusive
@@ -48,6 +55,9 @@ func (x *execution) refreshMaterializedView(ctx context.Context, s *ast.Refresh)
 			}
 			if err != nil {
 				return err
+			}
+			if c.IsStreamingView() {
+				return dberr.New(dberr.SerializationFailure, "materialized view \"%s\" was replaced by a streaming one", c.Name)
 			}
 			if c.ID == locked || c.Kind() != "materialized view" {
 				if err := planner.Refreshable(c, s); err != nil {

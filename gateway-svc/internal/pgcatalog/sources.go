@@ -32,6 +32,7 @@ func liveSources() map[string]source {
 		"nodedb_series":                 seriesCollections,
 		"nodedb_series_columns":         seriesColumns,
 		"nodedb_sessions":               sessionLocations,
+		"nodedb_streaming_views":        streamingViews,
 		"nodedb_tasks":                  backgroundTasks,
 		"pg_attrdef":                    generateDefaults,
 		"pg_attribute":                  generateAttributes,

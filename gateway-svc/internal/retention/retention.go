@@ -38,6 +38,9 @@ type Enforcer struct {
 	// Clock is the gateway's clock, and Timestamp fetches a timestamp from the oracle.
 	Clock     func() time.Time
 	Timestamp func(context.Context) (uint64, error)
+	// Release lets the continuous aggregates of a collection freeze their buckets before a cut. It returns
+	// the cut that they allow, which may be earlier.
+	Release func(ctx context.Context, snap *catalog.Snapshot, collection catalog.ID, cut int64) (int64, error)
 }
 
 // Source returns the background tasks that enforce the policies.
@@ -83,9 +86,13 @@ func (e *Enforcer) dropExpired(ctx context.Context, id catalog.ID) error {
 	if c == nil || c.Life != catalog.InUse || c.Retention == nil || c.Retention.Paused {
 		return nil
 	}
+	cut, err := e.Release(ctx, snap, id, sliceStart(c, c.OldestRetained(now)))
+	if err != nil {
+		return err
+	}
 	parts, err := router.Split(snap, &plan.SeriesDelete{
 		Source:          plan.Source{Table: plan.Table{ID: c.ID, Version: c.Version}},
-		SeriesSelection: plan.SeriesSelection{From: math.MinInt64, To: sliceStart(c, c.OldestRetained(now))},
+		SeriesSelection: plan.SeriesSelection{From: math.MinInt64, To: sliceStart(c, cut)},
 		Expire:          true,
 	}, nil)
 	for i := range parts {

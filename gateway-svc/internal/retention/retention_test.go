@@ -65,6 +65,7 @@ func TestCutIsTheLastSliceBoundaryByTheEarlierClock(t *testing.T) {
 			e := &Enforcer{
 				Router: router.New(storage, &follower), Registries: security.NewRegistries(), Clock: func() time.Time { return tt.clock },
 				Timestamp: func(context.Context) (uint64, error) { return tso.FromTime(tt.oracle), nil },
+				Release:   func(_ context.Context, _ *catalog.Snapshot, _ catalog.ID, cut int64) (int64, error) { return cut, nil },
 			}
 			if err := e.dropExpired(t.Context(), catalog.FirstID); (err != nil) != tt.broken {
 				t.Errorf("the step returned %v", err)

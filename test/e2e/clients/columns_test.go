@@ -43,6 +43,7 @@ func TestColumnsOnPostgres(t *testing.T) {
 	want["pg_catalog.nodedb_retention_policies"] = "v: relid oid, schema_name name, collection_name name, policy_name name, drop_after interval, paused boolean, column_name name"
 	want["pg_catalog.nodedb_schedule_runs"] = "v: schedule_id oid, schedule_name name, run_id bigint, due_at timestamp with time zone, started_at timestamp with time zone, ended_at timestamp with time zone, status text, message text"
 	want["pg_catalog.nodedb_schedules"] = "v: id oid, name name, owner name, schedule text, time_zone text, catch_up interval, timeout interval, command text, state text, next_run timestamp with time zone, last_run timestamp with time zone, last_status text, error text"
+	want["pg_catalog.nodedb_streaming_views"] = "v: relid oid, schema_name name, view_name name, owner name, state text, applied_until timestamp with time zone, lag interval, rebuilds bigint, recomputed_groups bigint, frozen_before timestamp with time zone, error text"
 	want["pg_catalog.nodedb_series"] = "v: relid oid, schema_name name, collection_name name, slice_seconds bigint, max_series bigint"
 	want["pg_catalog.nodedb_series_columns"] = "v: relid oid, schema_name name, collection_name name, column_name name, column_number smallint, role text, data_type text"
 	want["pg_catalog.nodedb_sessions"] = "v: pid integer, frontend text, protocol text"

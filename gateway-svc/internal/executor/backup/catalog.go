@@ -76,6 +76,9 @@ func (x *statement) backupCatalog(ctx context.Context) error {
 		case *catalog.Collection:
 			if r.Kind == catalog.Collections.Name() && v.Life == catalog.InUse && isBackedUp(v.Schema) {
 				o := backup.Object{Collection: withoutPendingChanges(v)}
+				if err := x.recordFrozenBuckets(ctx, o.Collection); err != nil {
+					return err
+				}
 				if at := standing[v.ID]; at.Stamp != 0 {
 					o.Position = &backup.SequencePosition{Last: at.Last, Called: at.Called}
 				}

@@ -38,6 +38,9 @@ func (x *statement) restoreCollection(ctx context.Context, o *backup.Object, rol
 	if c.IsAlert() { // It would evaluate a partly restored table.
 		c.View = c.View.WithAlert(func(a *catalog.Alert) { a.Paused = true })
 	}
+	if c.IsStreamingView() { // See resumeStreaming.
+		c.View = withStreaming(c.View, nil)
+	}
 	c.Indexes = slices.DeleteFunc(c.Indexes, isBuiltLast)
 	err = x.session.Apply(ctx, &catalog.Change{CreateCollection: &catalog.CreateCollection{Collection: *c, IfNotExists: true}})
 	if err != nil || o.Position == nil {
@@ -126,6 +129,9 @@ func (x *statement) completeCollection(ctx context.Context, c *catalog.Collectio
 		if err != nil {
 			return err
 		}
+	}
+	if err := x.resumeStreaming(ctx, c, now); err != nil {
+		return err
 	}
 	return x.completeForeignKeys(ctx, c)
 }

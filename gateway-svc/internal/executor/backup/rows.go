@@ -98,6 +98,9 @@ func (x *statement) restoreRows(ctx context.Context) error {
 	if c == nil {
 		return dberr.New(dberr.UndefinedTable, "relation \"%s.%s\" does not exist", to.Schema, to.Name)
 	}
+	if c.IsStreamingView() { // A repeated restore has already completed it, and it maintains its own rows.
+		return nil
+	}
 	writes, ctx := errgroup.WithContext(ctx)
 	writes.SetLimit(engine.RestoreWrites)
 	write := func(op plan.Op) (err error) {
