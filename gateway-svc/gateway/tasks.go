@@ -6,6 +6,7 @@ import (
 	"nodedb.internal/gateway-svc/internal/event"
 	"nodedb.internal/gateway-svc/internal/executor"
 	"nodedb.internal/gateway-svc/internal/feed"
+	"nodedb.internal/gateway-svc/internal/group"
 	"nodedb.internal/gateway-svc/internal/retention"
 	"nodedb.internal/gateway-svc/internal/schedule"
 	"nodedb.internal/gateway-svc/internal/streamview"
@@ -36,6 +37,7 @@ func taskSources(d taskDeps) []event.Source {
 		retention.TableSource(d.env.Catalog().Current),
 		schedule.Source(d.server.RunScript, d.env.Metrics()),
 		views.Source(),
+		group.Tasks{Query: d.runner.Query, HoldSnapshot: d.feeds.HoldSnapshot}.Source(),
 	}
 }
 

@@ -9,6 +9,7 @@ import (
 	"nodedb.internal/services/base/dberr"
 	"nodedb.internal/services/schema/backup"
 	"nodedb.internal/services/schema/catalog"
+	"nodedb.internal/services/schema/change"
 	"nodedb.internal/services/schema/plan"
 	"nodedb.internal/services/sql/exec"
 	"nodedb.internal/services/sql/expr"
@@ -49,6 +50,19 @@ type Backup struct {
 	Expr   *expr.Ctx
 	// Send passes a batch of BackupTypes to the client. It does not retain the batch.
 	Send func(*value.Batch) error
+	// Time is the backup's timestamp.
+	Time uint64
+	Logs Logs
+}
+
+// Logs gives access to collections that are stored as logs.
+type Logs interface {
+	// Earliest returns the position before the oldest record of a log.
+	Earliest(ctx context.Context, log catalog.ID) (change.Position, error)
+	// Read returns the next records after a position and up to a timestamp. It returns none only at the end.
+	Read(ctx context.Context, log catalog.ID, after change.Position, upTo uint64) ([]*change.Record, error)
+	// Trim removes the records up to a timestamp.
+	Trim(ctx context.Context, log catalog.ID, upTo uint64) error
 }
 
 // Restore is a request to write rows of a backup.
@@ -62,6 +76,9 @@ type Restore struct {
 	// Write starts a single-shard write in autocommit mode. The caller of Restore waits for all
 	// writes and reports their errors.
 	Write func(plan.Op)
+	// WriteNow is like Write, but waits for the write.
+	WriteNow func(plan.Op) error
+	Logs     Logs
 	// RunCommands executes a batch of Redis commands and returns the encoded outcomes.
 	RunCommands func(context.Context, *plan.KeyspaceRun) ([]byte, error)
 }

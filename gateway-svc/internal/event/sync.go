@@ -36,7 +36,7 @@ func (r *Runner) CreateTables(ctx context.Context) error {
 		err := r.deps.RunAs(ctx, firstSuperuser(snap), func(tx Tx) error {
 			_, _, err := tx.ExecInternal("CREATE SCHEMA IF NOT EXISTS " + catalog.EventSchema)
 			for i := 0; err == nil && i < len(tables); i++ {
-				_, _, err = tx.ExecInternal(fmt.Sprintf("CREATE TABLE IF NOT EXISTS %s.%s (%s)", catalog.EventSchema, tables[i].Name, tables[i].Columns))
+				_, _, err = tx.ExecInternal(tables[i].createStatement())
 			}
 			return err
 		})

@@ -32,6 +32,17 @@ type Table struct {
 	// TaskColumn names a bigint column that holds the ID of a task, or is empty. The rows of a task are
 	// deleted with the task, so the column should come first in the primary key.
 	TaskColumn string
+	// PartitionBy lists the key columns that keep rows together in one shard. It may be empty.
+	PartitionBy string
+}
+
+// createStatement returns the statement that creates the table unless it exists.
+func (t *Table) createStatement() string {
+	name := catalog.EventSchema + "." + t.Name
+	if t.PartitionBy == "" {
+		return "CREATE TABLE IF NOT EXISTS " + name + " (" + t.Columns + ")"
+	}
+	return "CREATE COLLECTION IF NOT EXISTS " + name + " TYPE DOCUMENT STRICT (" + t.Columns + ") PARTITION BY (" + t.PartitionBy + ")"
 }
 
 // Key identifies a task in the cluster.

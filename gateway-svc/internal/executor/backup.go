@@ -30,7 +30,7 @@ func (x *execution) runBackup(ctx context.Context, s *ast.Backup) error {
 	}
 	x.restoresTasks = s.Restore
 	deps := &x.g.deps
-	runner := backup.Runner{Catalog: deps.Catalog, Coordinator: deps.Coordinator, Sequences: backupSequences{deps.Sequences}, RunCommands: x.g.keyspaces.Restore}
+	runner := backup.Runner{Catalog: deps.Catalog, Coordinator: deps.Coordinator, Feed: deps.Feed, Sequences: backupSequences{deps.Sequences}, RunCommands: x.g.keyspaces.Restore}
 	tag, err := runner.Run(ctx, backupSession{x}, s, x.req.Params)
 	x.res.Tag = tag
 	return err
@@ -85,6 +85,10 @@ func (s backupSession) CheckCommittedDDL(ctx context.Context) error {
 
 func (s backupSession) Apply(ctx context.Context, change *catalog.Change) error {
 	return s.x.applyCatalogChanges(ctx, change)
+}
+
+func (s backupSession) PutGroup(ctx context.Context, g *catalog.Group) error {
+	return s.x.changeGroup(ctx, catalog.Groups.Put(g))
 }
 
 func (s backupSession) IndexStatement(c *catalog.Collection, x *catalog.Index) string {

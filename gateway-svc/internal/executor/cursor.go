@@ -160,6 +160,8 @@ func (x *execution) runDeclare(s *ast.DeclareCursor) error {
 		return dberr.New(dberr.FeatureNotSupported, "DECLARE SCROLL CURSOR ... FOR UPDATE is not supported")
 	case s.Query.With.Writes():
 		return dberr.New(dberr.FeatureNotSupported, "DECLARE CURSOR must not contain data-modifying statements in WITH")
+	case s.Hold && s.Query.GroupRead() != nil: // Its receipt would cover rows that were never fetched.
+		return unsupportedError("reading a consumer group through a cursor WITH HOLD")
 	case s.Query.Into != nil:
 		return dberr.New(dberr.InvalidCursorName, "cannot open SELECT INTO as cursor")
 	}

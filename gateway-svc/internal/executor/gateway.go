@@ -347,6 +347,9 @@ func (x *execution) completeResult(ctx context.Context, err error) {
 		x.res.Err = x.resolveTypeNames(x.concealValues(explainCancellation(ctx, err)))
 		x.res.Tag = ""
 	}
+	if err != nil || x.refused {
+		x.setReceipts("")
+	}
 	x.warnOfOmittedNotices()
 	x.handOverLocks(ctx)
 	x.view.reportSettings()

@@ -8,6 +8,7 @@ import (
 	"github.com/prometheus/client_golang/prometheus"
 
 	"nodedb.internal/gateway-svc/internal/graph/traverse"
+	"nodedb.internal/gateway-svc/internal/group"
 	"nodedb.internal/services/base/dberr"
 	"nodedb.internal/services/base/telemetry"
 	"nodedb.internal/services/rpc/rpcclient"
@@ -22,11 +23,14 @@ type Metrics struct {
 	triggers   *prometheus.CounterVec
 
 	routineCalls, nestedStatements, caughtErrors prometheus.Counter
+
+	groups *group.Metrics
 }
 
 // NewMetrics returns Metrics, registered with r unless that is nil.
 func NewMetrics(r prometheus.Registerer) *Metrics {
 	m := &Metrics{
+		groups: group.NewMetrics(r),
 		statements: prometheus.NewCounterVec(prometheus.CounterOpts{
 			Namespace: "nodedb", Subsystem: "gateway", Name: "statements_total", Help: "Statements that succeeded, by the first word of their command tag.",
 		}, []string{"command"}),

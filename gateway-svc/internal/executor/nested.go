@@ -86,7 +86,7 @@ func isPlanned(stmt ast.Stmt) bool {
 	switch stmt.(type) {
 	case *ast.Select:
 		return ast.TableAs(stmt) == nil
-	case *ast.Insert, *ast.Update, *ast.Delete, *ast.Merge, *ast.Call:
+	case *ast.Insert, *ast.Update, *ast.Delete, *ast.Merge, *ast.Call, *ast.CommitOffsets:
 		return true
 	}
 	return false

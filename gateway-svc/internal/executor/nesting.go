@@ -18,12 +18,13 @@ import (
 
 // runningPlan is a statement that has begun and can enclose others.
 type runningPlan struct {
-	x       *execution
-	user    string // the current user when the statement began
-	outer   *runningPlan
-	plan    *physical.Prepared
-	stmt    *txn.Stmt
-	nesting *physical.Nesting // nil unless the plan nests
+	x         *execution
+	user      string // the current user when the statement began
+	outer     *runningPlan
+	plan      *physical.Prepared
+	stmt      *txn.Stmt
+	nesting   *physical.Nesting // nil unless the plan nests
+	readGroup bool              // it has read a consumer group
 }
 
 // beforeNested prepares all enclosing statements for a nested statement that sees the newest data.

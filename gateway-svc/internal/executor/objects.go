@@ -22,6 +22,10 @@ func objectColumns(s *ast.ShowObjects) []rpcclient.Column {
 		names = []string{"schema", "name", "type", "owner"}
 	case "INDEXES":
 		names = []string{"schema", "table", "name", "columns", "unique", "state"}
+	case "TOPICS":
+		names = []string{"schema", "name", "owner", "retention"}
+	case "CONSUMER GROUPS":
+		names = []string{"schema", "source", "name", "owner", "partitions", "lease"}
 	case "USERS", "ROLES":
 		names = []string{"name", "superuser"}
 	case "GRANTS":
@@ -68,6 +72,12 @@ func (x *execution) showObjects(ctx context.Context, s *ast.ShowObjects) error {
 		}
 		for _, c := range list {
 			addIndexRows(t, c)
+		}
+	case "TOPICS":
+		x.showTopics(t)
+	case "CONSUMER GROUPS":
+		if err := x.showGroups(ctx, t, s.On); err != nil {
+			return err
 		}
 	case "USERS", "ROLES":
 		for _, u := range snap.Users() {

@@ -7,6 +7,7 @@ import (
 	"sync/atomic"
 	"time"
 
+	"nodedb.internal/gateway-svc/internal/group"
 	"nodedb.internal/gateway-svc/internal/locks"
 	"nodedb.internal/gateway-svc/internal/notify"
 	"nodedb.internal/gateway-svc/internal/plpgsql/interp"
@@ -338,6 +339,7 @@ type block struct {
 	raised   *notify.Pending
 	trail    *auditTrail     // nil if the block has no data access entries in the audit log
 	cursor   string          // the query of the last DECLARE
+	issued   group.Token     // the receipts of the block's reads of consumer groups
 	cursors  *interp.Cursors // the cursors that routines have opened, or nil
 	// settingBytes is the size of all changes of settings so far, including those that were undone.
 	settingBytes int
@@ -373,7 +375,9 @@ type savepoint struct {
 	locks    locks.Savepoint
 	audited  int
 	cursors  int
-	readOnly bool // the block's mode, which both ROLLBACK TO and RELEASE restore
+	// issued and held are the receipts of the block and of the client.
+	issued, held group.Token
+	readOnly     bool // the block's mode, which both ROLLBACK TO and RELEASE restore
 }
 
 // currentBlock returns the block that a statement runs in: the open one, a new implicit one, or nil. It

@@ -59,6 +59,12 @@ func statementHandlers() []statementHandler {
 		handler[*ast.Refresh]{run: (*execution).refreshMaterializedView},
 		handler[*ast.AlterSequence]{run: (*execution).alterSequence},
 
+		// Consumer groups. PUBLISH is an INSERT.
+		handler[*ast.CreateGroup]{run: (*execution).runCreateGroup},
+		handler[*ast.AlterGroup]{run: (*execution).runAlterGroup},
+		handler[*ast.DropGroup]{run: (*execution).runDropGroup},
+		handler[*ast.CommitOffsets]{takesParams: true},
+
 		// Inspection and maintenance.
 		handler[*ast.ShowObjects]{run: (*execution).showObjects, columns: objectColumns, effect: noEffect},
 		handler[*ast.Describe]{run: (*execution).describeTable, columns: fixedColumns[*ast.Describe](describeColumns), effect: noEffect},

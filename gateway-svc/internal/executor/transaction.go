@@ -233,6 +233,7 @@ func (x *execution) rollbackBlock(ctx context.Context, b *block) error {
 	defer x.g.deps.Locks.End(&b.locks)
 	x.detachBlock(b)
 	x.view.finalizeSettings(b, false)
+	x.setReceipts("")
 	defer x.finalizeDDL(ctx, b.openTxn())
 	return b.rollback(ctx)
 }
@@ -260,6 +261,7 @@ func (x *execution) pushSavepoint(b *block, name string) int {
 	b.saved = append(b.saved, savepoint{
 		name: name, mark: mark, wrote: b.wrote, changes: len(b.changes), counters: len(b.counters), raised: len(b.raised.All()),
 		locks: x.g.deps.Locks.Savepoint(&b.locks), audited: b.trail.currentStep(), cursors: b.cursors.Opened(), readOnly: b.options.readOnly,
+		issued: b.issued, held: x.receipts(),
 	})
 	return len(b.saved) - 1
 }
@@ -352,6 +354,7 @@ func (x *execution) rollbackTo(ctx context.Context, b *block, name string) error
 		return noSavepoint(name)
 	}
 	x.res.Tag = "ROLLBACK"
+	defer x.setReceipts("") // The client may have processed its events after the savepoint.
 	return x.rollbackToSavepoint(ctx, b, i)
 }
 
@@ -379,8 +382,9 @@ func (x *execution) rollbackToSavepoint(ctx context.Context, b *block, i int) er
 	b.mu.Lock()
 	b.bad, b.wrote, b.counters = false, to.wrote, b.counters[:to.counters]
 	b.raised.Keep(to.raised)
-	b.options.readOnly = to.readOnly
+	b.options.readOnly, b.issued = to.readOnly, to.issued
 	b.mu.Unlock()
+	x.setReceipts(to.held)
 	x.view.undoSettings(b, to.changes)
 	x.g.deps.Locks.RollbackTo(&b.locks, to.locks)
 	return nil

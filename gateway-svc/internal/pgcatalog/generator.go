@@ -137,18 +137,19 @@ func ofEngine(all []*catalog.Collection, sequence bool) []*catalog.Collection {
 }
 
 // relations returns the relations in use that the query may select. column is the table's column
-// that holds the relation's OID, or "" if there is none.
+// that holds the relation's OID, or "" if there is none. Topics are left out, because PostgreSQL's tools would
+// take them for tables.
 func (m *rowGenerator) relations(column string) []*catalog.Collection {
 	if column != "" {
 		if v, ok := m.requiredValue(column); ok && v.Kind() == value.OID {
 			c := m.v.Snapshot.Collection(catalog.ID(v.Int()))
-			if c == nil || c.Life != catalog.InUse {
+			if c == nil || c.Life != catalog.InUse || c.IsTopic() {
 				return nil
 			}
 			return []*catalog.Collection{c}
 		}
 	}
-	return slices.DeleteFunc(m.v.Snapshot.Collections(), func(c *catalog.Collection) bool { return m.isHiddenSchema(c.Schema) })
+	return slices.DeleteFunc(m.v.Snapshot.Collections(), func(c *catalog.Collection) bool { return m.isHiddenSchema(c.Schema) || c.IsTopic() })
 }
 
 // relationsWithIndexes is like relations for a column that may also hold the OID of an index. For

@@ -33,6 +33,8 @@ func liveSources() map[string]source {
 		"nodedb_series_columns":         seriesColumns,
 		"nodedb_sessions":               sessionLocations,
 		"nodedb_streaming_views":        streamingViews,
+		"nodedb_topics":                 topics,
+		"nodedb_consumer_groups":        consumerGroups,
 		"nodedb_tasks":                  backgroundTasks,
 		"pg_attrdef":                    generateDefaults,
 		"pg_attribute":                  generateAttributes,

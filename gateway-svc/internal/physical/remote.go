@@ -31,6 +31,9 @@ type Remote interface {
 	// RowIDs fills dst with new hidden row IDs. A row ID contains its vshard. A few IDs get a vshard
 	// on the transaction's primary shard, and many IDs are spread over all shards.
 	RowIDs(ctx context.Context, dst []int64) error
+	// NearbyVShard returns a vshard for a write that any shard can store. If the transaction has already
+	// written, the vshard is on its primary shard, so that the write adds no participant to the commit.
+	NearbyVShard() uint16
 	// ClaimKeys writes the unique-key entries of the rows that were written so far. It includes
 	// deferrable keys for the tables for which changes is true.
 	ClaimKeys(ctx context.Context, changes func(table catalog.ID) bool) error

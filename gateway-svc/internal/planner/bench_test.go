@@ -82,6 +82,7 @@ func (nopRemote) Moved(*catalog.Collection, []plan.Key, []plan.Row) {}
 
 func (nopRemote) ClaimKeys(context.Context, func(catalog.ID) bool) error { return nil }
 func (nopRemote) EnforceKeys(context.Context) error                      { return nil }
+func (nopRemote) NearbyVShard() uint16                                   { return 0 }
 func (nopRemote) RowIDs(context.Context, []int64) error                  { return nil }
 
 // BenchmarkCachedPointSelect measures running a cached plan, without the work of the shard.

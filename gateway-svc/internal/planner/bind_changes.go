@@ -47,7 +47,7 @@ func (b *binder) changesCall(item ast.TableExpr) *ast.Func {
 // noteChangeRead passes the clauses of a query that only reads a change stream or a topic to that read.
 func (b *binder) noteChangeRead(s *scope, q *ast.Select) error {
 	if len(q.From) == 1 {
-		if _, topic := q.From[0].(*ast.Changes); topic || b.changesCall(q.From[0]) != nil {
+		if _, topic := b.asTopicRead(s, q.From[0]).(*ast.Changes); topic || b.changesCall(q.From[0]) != nil {
 			s.changeQuery = q
 			return nil
 		}

@@ -71,7 +71,7 @@ func (b *binder) tableExpr(s *scope, t ast.TableExpr, left []*scopeItem) (logica
 }
 
 func (b *binder) fromItem(s *scope, t ast.TableExpr, left []*scopeItem) (logical.Rel, []*scopeItem, bool, error) {
-	switch t := t.(type) {
+	switch t := b.asTopicRead(s, t).(type) {
 	case *ast.Table:
 		r, it, err := b.bindTable(s, t)
 		if err != nil {
@@ -90,6 +90,8 @@ func (b *binder) fromItem(s *scope, t ast.TableExpr, left []*scopeItem) (logical
 		return b.funcTable(s, t, left)
 	case *ast.Changes:
 		return b.bindTopicRead(s, t, left)
+	case *ast.GroupRead:
+		return b.bindGroupRead(t)
 	case *ast.GraphTable:
 		return newGraphBinder(b, s, left).bindTable(s, t)
 	case *ast.Join:
@@ -117,6 +119,9 @@ func (b *binder) bindTable(s *scope, t *ast.Table) (logical.Rel, *scopeItem, err
 	}
 	if c != nil && c.IsGraph() {
 		return nil, nil, b.errorf(t.Name.Pos(), dberr.WrongObjectType, "\"%s\" is a property graph", c.Name).WithHint("Use GRAPH_TABLE to query it.")
+	}
+	if c != nil && c.IsTopic() {
+		return nil, nil, b.errorf(t.Name.Pos(), dberr.WrongObjectType, "\"%s\" is a topic", c.Name).WithHint("Use FROM TOPIC to read it.")
 	}
 	u := b.newRelationUse(c)
 	b.requirePrivilege(u, catalog.SelectPrivilege)

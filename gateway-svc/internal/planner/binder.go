@@ -46,6 +46,8 @@ type binder struct {
 	// repeated is nil until a subquery is bound that may have to match another one.
 	repeated  *subqueryClasses
 	relevance relevanceCalls
+	// groupQuery is the query that reads a consumer group, or nil.
+	groupQuery *ast.Select
 	// needsTemp is set if the session's temporary schema must be created first.
 	needsTemp bool
 	// madeText maps each ROW() field that defaulted to text to its untyped original. paramsReused

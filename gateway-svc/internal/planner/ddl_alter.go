@@ -29,7 +29,7 @@ func (b *binder) findAlterTarget(p *physical.Prepared, n *ast.Name, ifExists boo
 // planAlter plans ALTER TABLE.
 func (b *binder) planAlter(p *physical.Prepared, q *ast.AlterTable) error {
 	p.Command = "ALTER " + string(q.Type)
-	if q.Type != "TABLE" && q.Type != "COLLECTION" && q.Type != "TIMESERIES" && q.Type != "SEQUENCE" && !isView(q.Type) {
+	if q.Type != "TABLE" && q.Type != "COLLECTION" && q.Type != "TIMESERIES" && q.Type != ast.Topic && q.Type != "SEQUENCE" && !isView(q.Type) {
 		return b.unsupportedError(-1, "ALTER %s is not supported", q.Type)
 	}
 	c, err := b.findAlterTarget(p, &q.Name, q.IfExists)
@@ -39,7 +39,7 @@ func (b *binder) planAlter(p *physical.Prepared, q *ast.AlterTable) error {
 	if a := &q.Actions[0]; a.Kind == ast.SetSchema && len(q.Actions) == 1 {
 		return b.setSchema(p, c, a.Name)
 	}
-	if wrong := checkKind(c, q.Type); wrong != nil && (isView(q.Type) || q.Type == "TIMESERIES") {
+	if wrong := checkKind(c, q.Type); wrong != nil && (isView(q.Type) || q.Type == "TIMESERIES" || q.Type == ast.Topic) {
 		return wrong
 	}
 	next := c.NextColumn

@@ -48,7 +48,9 @@ func (b *binder) planCreateTable(p *physical.Prepared, q *ast.CreateTable) error
 
 func (b *binder) defineTable(p *physical.Prepared, q *ast.CreateTable, given map[uint32]catalog.Column) error {
 	p.Command = "CREATE TABLE"
-	if q.Collection {
+	if q.Type == ast.Topic {
+		p.Command = "CREATE TOPIC"
+	} else if q.Collection {
 		p.Command = "CREATE COLLECTION"
 	}
 	schema, err := b.schemaForNewRelation(&q.Name, q.Persistence)

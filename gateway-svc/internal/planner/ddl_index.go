@@ -219,7 +219,7 @@ func (b *binder) planDrop(p *physical.Prepared, q *ast.Drop) error {
 	p.Command = "DROP " + string(q.Type)
 	p.Changes = []*catalog.Change{}
 	switch q.Type {
-	case "TABLE", "COLLECTION", "TIMESERIES", "SEQUENCE", "VIEW", "MATERIALIZED VIEW", ast.PropertyGraph, ast.Alert:
+	case "TABLE", "COLLECTION", "TIMESERIES", ast.Topic, "SEQUENCE", "VIEW", "MATERIALIZED VIEW", ast.PropertyGraph, ast.Alert:
 		return b.dropTables(p, q)
 	case "INDEX":
 		return b.dropIndexes(p, q)

@@ -13,7 +13,7 @@ import (
 func (b *binder) planRename(p *physical.Prepared, q *ast.Rename) error {
 	p.Command = "ALTER " + string(q.Type)
 	switch q.Type {
-	case "TABLE", "COLLECTION", "TIMESERIES", "COLUMN", "SEQUENCE", "VIEW", "MATERIALIZED VIEW", ast.PropertyGraph, ast.Alert:
+	case "TABLE", "COLLECTION", "TIMESERIES", ast.Topic, "COLUMN", "SEQUENCE", "VIEW", "MATERIALIZED VIEW", ast.PropertyGraph, ast.Alert:
 	case "INDEX":
 		return b.renameIndex(p, q)
 	case "ROLE":
@@ -33,7 +33,7 @@ func (b *binder) planRename(p *physical.Prepared, q *ast.Rename) error {
 	if c == nil || err != nil {
 		return err
 	}
-	if wrong := checkKind(c, q.Type); wrong != nil && (isView(q.Type) && q.Column == "" || q.Type == "TIMESERIES") {
+	if wrong := checkKind(c, q.Type); wrong != nil && (isView(q.Type) && q.Column == "" || q.Type == "TIMESERIES" || q.Type == ast.Topic) {
 		return wrong
 	}
 	switch {

@@ -51,6 +51,9 @@ func (b *binder) planInsert(p *physical.Prepared, q *ast.Insert) error {
 	if err := b.bindWith(s, q.With); err != nil {
 		return err
 	}
+	if q.Publish && !c.IsTopic() {
+		return checkKind(c, ast.Topic)
+	}
 	ins := &insertion{stmt: q, coll: c, input: map[uint32]int{}}
 	if q.Documents != nil {
 		err = b.bindDocuments(s, ins)
@@ -82,7 +85,9 @@ func (b *binder) planInsert(p *physical.Prepared, q *ast.Insert) error {
 	if n.Input, err = lo.LowerRoot(ins.in); err != nil {
 		return err
 	}
-	p.Command, p.Counted = "INSERT", true
+	if p.Command, p.Counted = "INSERT", true; q.Publish {
+		p.Command = "PUBLISH"
+	}
 	p.Shape = physical.Shape{Reads: requestCount(lo.Reads), Writes: physical.Many, Locks: b.lockedReads}
 	rows := countRows(ins.in)
 	if rows >= 0 && rows <= maxRowsInOneWrite && len(n.Arbiters) == 0 && !n.RowByRow {
@@ -174,6 +179,10 @@ func (b *binder) insertSource(s *scope, ins *insertion) error {
 		}
 	}
 	inner := &scope{parent: nil, ctes: s.ctes}
+	src, err := b.allowGroupRead(src)
+	if err != nil {
+		return err
+	}
 	r, err := b.bindQuery(inner, src, want)
 	if err != nil {
 		return err

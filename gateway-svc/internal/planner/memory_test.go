@@ -40,6 +40,8 @@ func newMemory() *memory {
 func (*memory) ClaimKeys(context.Context, func(catalog.ID) bool) error { return nil }
 func (*memory) EnforceKeys(context.Context) error                      { return nil }
 
+func (*memory) NearbyVShard() uint16 { return 0 }
+
 func (m *memory) RowIDs(_ context.Context, dst []int64) error {
 	for i := range dst {
 		m.nextRow++

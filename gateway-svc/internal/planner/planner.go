@@ -123,7 +123,7 @@ func (b *binder) finishPlan(p *physical.Prepared) (*physical.Prepared, error) {
 	p.Params, p.Tables, p.Names, p.NoParams, p.ReadAt = b.params, b.tables, b.names, b.noParams, b.ReadAt
 	p.ReadsSessionObjects, p.Modes, p.Variables = b.showsKept, b.modes, b.variables.refs
 	p.Once, p.Security = b.callsOnce, b.security
-	p.Shape.Nests, p.Cascades = p.Shape.Nests || b.firesTriggers, b.cascades
+	p.Shape.Nests, p.Cascades = p.Shape.Nests || b.firesTriggers || b.groupQuery != nil, b.cascades
 	if p.Root != nil {
 		p.Shape.Calls, p.Shape.Nests = p.Shape.Calls || b.callsRoutine(), p.Shape.Nests || b.callsVolatile() || b.callsCron
 	}
@@ -155,8 +155,11 @@ func (b *binder) finishPlan(p *physical.Prepared) (*physical.Prepared, error) {
 
 // planSelect plans a query.
 func (b *binder) planSelect(p *physical.Prepared, q *ast.Select) error {
-	s := &scope{}
-	r, err := b.bindQuery(s, q, nil)
+	q, err := b.allowGroupRead(q)
+	if err != nil {
+		return err
+	}
+	r, err := b.bindQuery(&scope{}, q, nil)
 	if err != nil {
 		return err
 	}

@@ -26,6 +26,7 @@ func init() {
 	registerPlanner((*binder).planTruncate)
 	registerPlanner((*binder).planCopy)
 	registerPlanner((*binder).planExplain)
+	registerPlanner((*binder).planCommitOffsets)
 
 	// These statements apply to many kinds of object.
 	registerPlanner((*binder).planDrop)

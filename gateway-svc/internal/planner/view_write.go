@@ -86,6 +86,10 @@ func (b *binder) resolveWriteTarget(n *ast.Name, v verb) (*catalog.Collection, e
 	if err != nil {
 		return nil, err
 	}
+	if c.IsTopic() && v == inserting {
+		b.lockTable(c, lock.RowExclusive)
+		return c, nil
+	}
 	if !c.IsView() || c.IsGraph() || c.HasInsteadOf(verbEvents[v]) {
 		return c, b.checkWriteTarget(c)
 	}

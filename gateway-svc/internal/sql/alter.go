@@ -80,6 +80,12 @@ func (p *parser) parseAlter() ast.Stmt {
 		if p.acceptWord("alert") {
 			return p.alterAlert(at)
 		}
+		if p.acceptConsumerGroup() {
+			return p.alterGroup(at)
+		}
+		if p.acceptWord("topic") {
+			return p.alterRelation(at, ast.Topic)
+		}
 		if p.acceptWord("timeseries") {
 			return p.alterRelation(at, "TIMESERIES")
 		}

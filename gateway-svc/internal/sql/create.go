@@ -190,6 +190,9 @@ func (p *parser) createNodeDBObject(at ast.At) ast.Stmt {
 	if p.acceptChangeStream() {
 		return p.createStream(at)
 	}
+	if p.acceptConsumerGroup() {
+		return p.createGroup(at)
+	}
 	if p.acceptRetentionPolicy() {
 		return p.createRetentionPolicy(at)
 	}
@@ -205,10 +208,10 @@ func (p *parser) createNodeDBObject(at ast.At) ast.Stmt {
 	case "timeseries":
 		return p.createTimeSeries(at)
 	case "topic":
-		return p.unsupportedBody(at, "CREATE "+joinUpper(t.str))
+		p.next()
+		return p.createTopic(at)
 	}
-	for _, pair := range [...][2]string{{"vector", "index"}, {"search", "index"},
-		{"consumer", "group"}} {
+	for _, pair := range [...][2]string{{"vector", "index"}, {"search", "index"}} {
 		if t.str == pair[0] && two(pair[1]) {
 			return p.unsupportedBody(at, "CREATE "+joinUpper(pair[0], pair[1]))
 		}

@@ -58,6 +58,13 @@ func (p *parser) parseDrop() ast.Stmt {
 			s.Type = ast.ChangeStream
 			break
 		}
+		if p.acceptConsumerGroup() {
+			return p.dropGroup(at)
+		}
+		if p.acceptWord("topic") {
+			s.Type = ast.Topic
+			break
+		}
 		if p.acceptWord("timeseries") {
 			s.Type = "TIMESERIES"
 			break
@@ -88,9 +95,7 @@ func (p *parser) dropNodeDBObject(at ast.At) ast.Stmt {
 	t := p.tok()
 	if !t.quoted && p.k.isLabel() {
 		switch t.str {
-		case "topic":
-			return p.skipUnsupported(at, "DROP "+joinUpper(t.str))
-		case "vector", "search", "consumer":
+		case "vector", "search":
 			if p.peek(1).isLabel() {
 				return p.skipUnsupported(at, joinUpper("drop", t.str, p.toks[p.i+1].str))
 			}

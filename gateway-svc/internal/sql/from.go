@@ -208,8 +208,14 @@ func (p *parser) functionOrTable(at ast.At) ast.TableExpr {
 	if p.isWord(0, "graph_table") && p.peek(1) == '(' {
 		return p.graphTable(at)
 	}
+	if p.isTopicRead() {
+		return p.topicRead(at)
+	}
 	if p.isFunction() {
 		f := &ast.FuncTable{At: at, Funcs: []ast.FuncItem{{Func: p.parseWindowlessCall()}}}
+		if p.acceptConsumerGroup() {
+			return p.streamGroupRead(at, f.Funcs[0].Func)
+		}
 		p.functionTail(f)
 		return f
 	}

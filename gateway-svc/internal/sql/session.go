@@ -305,7 +305,7 @@ func (p *parser) parameterName() string {
 var showObjectTypes = map[string]string{
 	"collections": "COLLECTIONS", "indexes": "INDEXES", "tables": "TABLES", "users": "USERS", "roles": "ROLES",
 	"grants": "GRANTS", "shards": "SHARDS", "nodes": "NODES", "schemas": "SCHEMAS", "columns": "COLUMNS",
-	"denied": "DENIED", "databases": "DATABASES",
+	"denied": "DENIED", "topics": "TOPICS", "databases": "DATABASES",
 }
 
 // parseShow reads SHOW.
@@ -342,11 +342,12 @@ func (p *parser) parseShow() ast.Stmt {
 	case p.isWord(0, "api") && p.isWord(1, "keys"), p.isWord(0, "login") && p.isWord(1, "rules"),
 		p.isWord(0, "change") && p.isWord(1, "streams"):
 		return &ast.ShowObjects{At: at, What: joinUpper(p.consume(), p.consume())}
-	case p.isWord(0, "consumer"):
-		if p.peek(1).isLabel() {
-			name := joinUpper("show", t.str, p.toks[p.i+1].str)
-			return p.skipUnsupported(at, name)
+	case p.isWord(0, "consumer") && p.peek(1) == kwGroups:
+		s := &ast.ShowObjects{At: at, What: joinUpper(p.consume(), p.consume())}
+		if p.accept(kwOn) {
+			s.On = new(p.parseName())
 		}
+		return s
 	}
 	return &ast.Show{At: at, Name: p.parameterName()}
 }

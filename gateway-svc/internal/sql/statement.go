@@ -42,6 +42,9 @@ func (p *parser) parseStatement() ast.Stmt {
 	case kwRefresh:
 		return p.parseRefresh()
 	case kwBegin, kwStart, kwCommit, kwEnd, kwRollback, kwAbort, kwSavepoint, kwRelease:
+		if p.isCommitOffsets() {
+			return p.commitOffsets()
+		}
 		return p.parseTransaction()
 	case kwPrepare:
 		if p.peek(1) == kwTransaction {
@@ -170,7 +173,7 @@ func (p *parser) nodeDBStatement(at ast.At) ast.Stmt {
 		}
 	case "publish":
 		if second == "to" {
-			return p.skipUnsupported(at, "PUBLISH")
+			return p.parsePublish(at)
 		}
 	case "live":
 		if second == "select" {

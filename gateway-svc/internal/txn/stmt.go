@@ -435,13 +435,7 @@ func (x *Stmt) refillRowIDs(ctx context.Context, wide bool) error {
 	}
 	first, last := uint16(0), uint16(catalog.VShards-1)
 	if !wide {
-		x.t.mu.Lock()
-		anchored, v := x.t.hasPrimary, x.t.primaryVShard
-		x.t.mu.Unlock()
-		if !anchored {
-			v = uint16(rand.IntN(catalog.VShards))
-		}
-		if d := x.s.Snapshot.ShardOf(v); d != nil {
+		if d := x.s.Snapshot.ShardOf(x.NearbyVShard()); d != nil {
 			first, last = d.First, d.Last
 		}
 	}
@@ -451,4 +445,14 @@ func (x *Stmt) refillRowIDs(ctx context.Context, wide bool) error {
 		x.ids.vshards = append(x.ids.vshards, uint16(v))
 	}
 	return nil
+}
+
+// NearbyVShard implements physical.Remote.
+func (x *Stmt) NearbyVShard() uint16 {
+	x.t.mu.Lock()
+	defer x.t.mu.Unlock()
+	if x.t.hasPrimary {
+		return x.t.primaryVShard
+	}
+	return uint16(rand.IntN(catalog.VShards))
 }

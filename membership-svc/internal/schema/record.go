@@ -23,6 +23,8 @@ var rules = map[string]func(b *changeBuilder, r catalog.Record) error{
 
 	catalog.Streams.Name(): newRule(catalog.Streams, (*changeBuilder).putStream, (*changeBuilder).dropStream),
 
+	catalog.Groups.Name(): newRule(catalog.Groups, (*changeBuilder).putGroup, (*changeBuilder).dropGroup),
+
 	catalog.APIKeys.Name():    newRule(catalog.APIKeys, (*changeBuilder).putKey, (*changeBuilder).hasKey),
 	catalog.Denials.Name():    newRule(catalog.Denials, (*changeBuilder).putDenial, (*changeBuilder).dropDenial),
 	catalog.LoginRules.Name(): newRule(catalog.LoginRules, (*changeBuilder).putLoginRules, nil),

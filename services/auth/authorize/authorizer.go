@@ -115,6 +115,8 @@ func (j *Authorizer) authorizeRecord(r *catalog.Record) error {
 		return j.putSchedule(v)
 	case *catalog.Stream:
 		return j.putStream(v)
+	case *catalog.Group:
+		return j.putGroup(v)
 	case *catalog.Setting:
 		return j.putSetting(v.Name)
 	case nil:
@@ -129,6 +131,8 @@ func (j *Authorizer) authorizeRecord(r *catalog.Record) error {
 			return j.mayDropSchedule(catalog.Schedules.Get(j.snap, r.Key))
 		case catalog.Streams.Name():
 			return j.dropStream(catalog.Streams.Get(j.snap, r.Key))
+		case catalog.Groups.Name():
+			return j.dropGroup(catalog.Groups.Get(j.snap, r.Key))
 		case catalog.Extensions.Name():
 			return j.dropExtension(catalog.Extensions.Get(j.snap, r.Key))
 		}

@@ -16,7 +16,7 @@ func Narrows(before, after *catalog.Snapshot) bool {
 		switch r.Kind {
 		case catalog.Previous.Name(), catalog.Extensions.Name(), catalog.Schedules.Name(), catalog.ChangeLogs.Name():
 			return false
-		case catalog.Users.Name(), catalog.Routines.Name():
+		case catalog.Users.Name(), catalog.Groups.Name(), catalog.Routines.Name():
 			return old != nil
 		case catalog.Collections.Name():
 			return partDiffers(old, r.Value, func(c *catalog.Collection) any {

@@ -27,6 +27,12 @@
 //
 // The tags are a series.Tags, and each tuple has the fields of a point. A time is the difference in
 // nanoseconds from the previous point, or from the Unix epoch for the first one.
+//
+// A Row of a topic is a message, with the big-endian timestamp and the ID of its position:
+//
+//	uint64(timestamp) uint32(hash) uvarint(len id) id tuple
+//
+// A first Row that has only a timestamp says that the messages up to it had been trimmed.
 package backup
 
 import (
@@ -67,9 +73,11 @@ type Object struct {
 	Collection *catalog.Collection `json:"collection,omitempty"`
 	User       *catalog.User       `json:"user,omitempty"`
 	Setting    *catalog.PutSetting `json:"setting,omitempty"`
+	Stream     *Stream             `json:"stream,omitempty"`
+	Group      *Group              `json:"group,omitempty"`
 	Record     *catalog.Record     `json:"record,omitempty"` // an object of any other kind
 	// On names the object that a Record refers to, if that object gets a new ID in a restore. It is
-	// a collection or, if Name is empty, a schema.
+	// a collection, a change stream or, if Name is empty, a schema.
 	On *Name `json:"on,omitempty"`
 	// Restorer makes the following objects conditional: they are created only while this restorer
 	// owns the restore.
@@ -87,6 +95,20 @@ type Object struct {
 	// Secure adds the policies and triggers to an existing collection. It follows the users that the
 	// policies name.
 	Secure bool `json:"secure,omitempty"`
+}
+
+// Stream is a change stream. Tables has the name of each table of its definition.
+type Stream struct {
+	Definition catalog.Stream `json:"definition"`
+	Tables     []Name         `json:"tables"`
+}
+
+// Group is a consumer group, whose definition starts at its offsets. Source names a topic, or a change
+// stream if OfStream is set.
+type Group struct {
+	Definition catalog.Group `json:"definition"`
+	Source     Name          `json:"source"`
+	OfStream   bool          `json:"of_stream,omitempty"`
 }
 
 // Part requests the rows of a collection at a timestamp, starting after a key. A Part without a

@@ -3,6 +3,8 @@ package catalog
 import (
 	"slices"
 	"time"
+
+	"nodedb.internal/services/base/dberr"
 )
 
 // Groups holds the consumer groups.
@@ -13,6 +15,12 @@ var Groups = defineKind(Kind[Group]{
 
 // MaxPartitions limits the partitions of a consumer group.
 const MaxPartitions = 64
+
+// DefaultLease is the default of Group.Lease, and MaxLease is its limit.
+const (
+	DefaultLease = 30 * time.Second
+	MaxLease     = 12 * time.Hour
+)
 
 // Group defines a consumer group. Its offsets are not part of the catalog. They are rows, so that a
 // consumer can commit them together with its own writes.
@@ -28,7 +36,7 @@ type Group struct {
 	// Lease is how long a read reserves its partitions.
 	Lease time.Duration `json:"lease"`
 	// Start says where the offsets were put when the group was created or last reset. Positions has
-	// one element per partition if Start is StartAtPositions.
+	// their text forms: one for all partitions, one for each, or none for StartLost.
 	Start     GroupStart `json:"start"`
 	Positions []string   `json:"positions,omitempty"`
 	// Resets counts how often the group was reset. A receipt from before a reset is invalid.
@@ -47,6 +55,17 @@ const (
 	StartAtPositions  GroupStart = "positions" // after Group.Positions
 	StartLost         GroupStart = "lost"      // nowhere, because a backup did not contain the events
 )
+
+// Check returns an error if an option of the group is out of range.
+func (g *Group) Check() error {
+	switch {
+	case g.Partitions < 1 || g.Partitions > MaxPartitions:
+		return dberr.New(dberr.InvalidParameterValue, "a consumer group must have between 1 and %d partitions", MaxPartitions)
+	case g.Lease < time.Millisecond || g.Lease > MaxLease:
+		return dberr.New(dberr.InvalidParameterValue, "the lease of a consumer group must be between 1 millisecond and 12 hours")
+	}
+	return nil
+}
 
 func (g *Group) header() header {
 	return header{id: g.ID, typ: "consumer group", name: g.Name, owner: &g.Owner, version: &g.Version}

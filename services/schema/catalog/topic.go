@@ -35,10 +35,16 @@ func (c *Collection) IsTopic() bool { return c.Engine == Topic }
 // TopicRetention returns how long a topic keeps its messages. It returns false while the topic's
 // retention policy is paused, as it is after a restore.
 func (c *Collection) TopicRetention() (time.Duration, bool) {
+	p := c.TopicPolicy()
+	return time.Duration(p.DropAfter) * time.Second, !p.Paused
+}
+
+// TopicPolicy returns the retention policy of a topic, or the default one if it has none.
+func (c *Collection) TopicPolicy() *RetentionPolicy {
 	if c.Retention == nil {
-		return DefaultTopicRetention, true
+		return &RetentionPolicy{Name: DefaultRetentionPolicy, DropAfter: int64(DefaultTopicRetention / time.Second)}
 	}
-	return time.Duration(c.Retention.DropAfter) * time.Second, !c.Retention.Paused
+	return c.Retention
 }
 
 var topicRules = engineRules{checkDefinition: checkTopic, checkAction: checkTopicAction, checkFeature: refuseOnTopic}

@@ -47,6 +47,9 @@ func TestColumnsOnPostgres(t *testing.T) {
 	want["pg_catalog.nodedb_series"] = "v: relid oid, schema_name name, collection_name name, slice_seconds bigint, max_series bigint"
 	want["pg_catalog.nodedb_series_columns"] = "v: relid oid, schema_name name, collection_name name, column_name name, column_number smallint, role text, data_type text"
 	want["pg_catalog.nodedb_sessions"] = "v: pid integer, frontend text, protocol text"
+	want["pg_catalog.nodedb_topics"] = "v: schema name, name name, owner name, retention interval"
+	want["pg_catalog.nodedb_consumer_groups"] = "v: schema name, source name, name name, owner name, partition integer, state text, " +
+		"offset_time timestamp with time zone, lag interval, leased_until timestamp with time zone"
 	want["pg_catalog.nodedb_tasks"] = "v: kind text, id oid, name text, owner name, state text, error text, processed_until timestamp with time zone"
 	for name, w := range want {
 		if g := got[name]; g != typesUnknown.Replace(w) {

@@ -50,6 +50,8 @@ const matrixObjects = `
 	CREATE TIMESERIES ts (time timestamptz DEFAULT now(), v text TAG, n float8);
 	CREATE TIMESERIES expiring (time timestamptz) WITH (retention = '1 day');
 	CREATE TABLE plain (id int PRIMARY KEY);
+	CREATE TOPIC jobs;
+	CREATE CONSUMER GROUP g ON jobs;
 	CREATE SEQUENCE s;
 	CREATE PROCEDURE read_t() LANGUAGE sql AS 'SELECT FROM m.t';
 	CREATE TYPE e AS ENUM ('a');
@@ -200,6 +202,11 @@ var statements = map[string]map[string]privilegeLevel{
 		"ALTER CHANGE STREAM m.watcher SET (retention = '1h')": owner, "ALTER CHANGE STREAM m.watcher OWNER TO nodedb": superuser,
 		"COMMENT ON CHANGE STREAM m.watcher IS 'mine'": owner, "DROP CHANGE STREAM m.watcher": owner, "TRUNCATE m.watched": granted,
 	},
+
+	"CreateGroup":   {"CREATE CONSUMER GROUP made ON m.jobs": granted, "CREATE TOPIC m.made": owner, "PUBLISH TO m.jobs 'open'": granted, "SELECT * FROM TOPIC m.jobs": granted},
+	"AlterGroup":    {"ALTER CONSUMER GROUP g ON m.jobs RESET": owner, "ALTER TOPIC m.jobs RESET (retention)": owner},
+	"DropGroup":     {"DROP CONSUMER GROUP g ON m.jobs": owner, "DROP TOPIC m.jobs": owner},
+	"CommitOffsets": {"COMMIT OFFSET PARTITION 0 AT NULL ON m.jobs CONSUMER GROUP g": owner, "SELECT * FROM TOPIC m.jobs CONSUMER GROUP g": owner},
 
 	"CreateSchedule": {"CREATE SCHEDULE made CRON '@yearly' AS SELECT 1": superuser},
 	"AlterSchedule":  {"ALTER SCHEDULE m_yearly PAUSE": owner},

@@ -75,7 +75,7 @@ func (c collection) compare(d collection) int {
 func collectionOf(c *catalog.Collection) collection {
 	about := collection{Schema: c.Schema, Name: c.Name, Key: []string{}}
 	switch {
-	case catalog.IsTemp(c.Schema) || c.Schema == answersSchema:
+	case catalog.IsTemp(c.Schema) || c.IsTopic() || c.Schema == answersSchema:
 	case c.Schemaless:
 		about.Kind = "document"
 	case c.HasRows() && c.Engine.Known():

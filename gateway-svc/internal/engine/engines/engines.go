@@ -7,6 +7,7 @@ import (
 	"nodedb.internal/gateway-svc/internal/engine/keyspace"
 	"nodedb.internal/gateway-svc/internal/engine/kv"
 	"nodedb.internal/gateway-svc/internal/engine/series"
+	"nodedb.internal/gateway-svc/internal/engine/topic"
 	"nodedb.internal/services/schema/catalog"
 )
 
@@ -16,6 +17,7 @@ var all = []engine.Engine{
 	kv.Engine{},
 	keyspace.Engine{},
 	series.Engine{},
+	topic.Engine{},
 }
 
 // Of returns the engine of a collection. Views and sequences get the engine of ordinary tables.

@@ -10,6 +10,7 @@ import (
 	"context"
 	"encoding/json"
 
+	"nodedb.internal/gateway-svc/internal/feed"
 	"nodedb.internal/gateway-svc/internal/sql/ast"
 	"nodedb.internal/gateway-svc/internal/txn"
 	"nodedb.internal/services/base/dberr"
@@ -27,6 +28,7 @@ type Runner struct {
 	Catalog     *catalog.Follower
 	Coordinator *txn.Coordinator
 	Sequences   Sequences
+	Feed        *feed.Feed
 	// RunCommands executes a batch of Redis commands as a user.
 	RunCommands func(ctx context.Context, user string, op *plan.KeyspaceRun) ([]byte, error)
 }
@@ -85,6 +87,8 @@ type CatalogView interface {
 	CheckCommittedDDL(ctx context.Context) error
 	// Apply changes the catalog and advances the view.
 	Apply(ctx context.Context, change *catalog.Change) error
+	// PutGroup creates a consumer group and its offsets in one transaction.
+	PutGroup(ctx context.Context, g *catalog.Group) error
 }
 
 // statement is one execution of a backup or restore statement.

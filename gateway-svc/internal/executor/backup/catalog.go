@@ -71,6 +71,7 @@ func (x *statement) backupCatalog(ctx context.Context) error {
 		return err
 	}
 	objects := []backup.Object{{Time: ts, Format: catalog.Format}}
+	var groups []*catalog.Group
 	for _, r := range records {
 		switch v := r.Value.(type) {
 		case *catalog.Collection:
@@ -99,6 +100,9 @@ func (x *statement) backupCatalog(ctx context.Context) error {
 				objects = append(objects, backup.Object{Record: new(catalog.Routines.Put(&routine))})
 			}
 		case *catalog.ChangeLog: // A backup has no logs. The restored records that need one start a new one.
+		case *catalog.Stream: // See streamObjects.
+		case *catalog.Group:
+			groups = append(groups, v)
 		case *catalog.User:
 			objects = append(objects, backup.Object{User: v})
 		case *catalog.Setting:
@@ -109,7 +113,11 @@ func (x *statement) backupCatalog(ctx context.Context) error {
 			}
 		}
 	}
-	objects = withNames(x.session.Snapshot(), objects)
+	consumers, err := x.groupObjects(ctx, groups, ts)
+	if err != nil {
+		return err
+	}
+	objects = withNames(x.session.Snapshot(), slices.Concat(objects, streamObjects(x.session.Snapshot()), consumers))
 	rows := value.NewBatch([]value.Type{value.Of(value.Text)}, len(objects))
 	for i := range objects {
 		b, err := json.Marshal(&objects[i])

@@ -36,6 +36,18 @@ func (x *statement) restoreCatalog(ctx context.Context) error {
 			}
 			continue
 		}
+		if o.Stream != nil {
+			if err := x.restoreStream(ctx, o.Stream); err != nil {
+				return err
+			}
+			continue
+		}
+		if o.Group != nil {
+			if err := x.restoreGroup(ctx, o.Group); err != nil {
+				return err
+			}
+			continue
+		}
 		if s, ok := valueOf(o.Record).(*catalog.Schedule); ok {
 			if err := x.restoreSchedule(ctx, *s); err != nil {
 				return err

@@ -16,7 +16,7 @@ import (
 func withNames(snap *catalog.Snapshot, objects []backup.Object) []backup.Object {
 	names := map[catalog.Object]*backup.Name{}
 	for _, t := range grant.Securables(snap) {
-		if t.Collection != nil {
+		if t.Collection != nil || t.Kind == catalog.StreamObject {
 			names[t.Object] = &backup.Name{Schema: t.Schema, Name: t.Name}
 		} else if t.Kind == catalog.SchemaObject {
 			names[t.Object] = &backup.Name{Schema: t.Name}
@@ -97,7 +97,11 @@ func (x *statement) remapIDs(ctx context.Context, o *backup.Object, roles restor
 	var subject catalog.ID // ID of the object that o.On names
 	var ownerless bool
 	acl, isACL := o.Record.Value.(*catalog.ACL)
-	if o.On != nil {
+	if o.On != nil && isACL && acl.Object.Kind == catalog.StreamObject {
+		if subject, err = x.restoredStream(*o.On); err != nil {
+			return err
+		}
+	} else if o.On != nil {
 		if subject, ownerless, err = x.restoredAs(ctx, *o.On); err != nil {
 			return err
 		}

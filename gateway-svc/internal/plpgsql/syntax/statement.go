@@ -64,6 +64,9 @@ func (p *parser) parseStatement() Stmt {
 	case "close":
 		return p.parseClose()
 	case "commit", "rollback":
+		if next := keywordOf(p.peek(1)); p.is("commit") && (next == "offset" || next == "offsets") {
+			return p.parseSQLStatement()
+		}
 		return p.parseEndTransaction()
 	case "null":
 		p.next()

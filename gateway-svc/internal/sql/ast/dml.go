@@ -32,6 +32,7 @@ type Insert struct {
 	At
 	With       *With
 	Upsert     bool
+	Publish    bool // the statement was written as PUBLISH
 	Table      Name
 	Alias      Alias
 	Columns    []ColumnTarget
