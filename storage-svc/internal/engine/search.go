@@ -31,7 +31,7 @@ func CountEntries(ctx context.Context, coll catalog.ID, shards []Shard, limit in
 		return 0, err
 	}
 	defer func() { err = errors.Join(err, w.Close()) }()
-	for w.entriesOnly = true; n < limit; n++ {
+	for w.EntriesOnly = true; n < limit; n++ {
 		if _, _, ok, err := w.Next(ctx); err != nil || !ok {
 			return n, err
 		}

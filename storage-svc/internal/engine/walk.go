@@ -88,9 +88,10 @@ type Walker struct {
 	counted int64    // rows counted in the current part
 	steps   int
 	key     []byte
-	// entriesOnly makes Next return index entries without looking up their rows.
-	entriesOnly bool
-	items       *itemWalk // does the whole walk if the span has Groups
+	items   *itemWalk // does the whole walk if the span has Groups
+
+	// EntriesOnly makes Next return index entries without looking up their rows.
+	EntriesOnly bool
 }
 
 type cursor struct {
@@ -150,7 +151,7 @@ func (w *Walker) Next(ctx context.Context) (prefix []byte, v mvcc.Version, ok bo
 			continue
 		}
 		c := w.heads[0]
-		if w.span.Index == 0 || w.entriesOnly {
+		if w.span.Index == 0 || w.EntriesOnly {
 			return c.Prefix(), c.Version(), true, nil
 		}
 		w.key = mvcc.AppendRow(w.key[:0], c.shard.ID, w.coll, c.Version().Payload())

@@ -22,7 +22,7 @@ import (
 // Kind implements kind.Kind for btree indexes.
 type Kind struct{}
 
-var _ kind.Ranged = Kind{}
+var _ kind.Covering = Kind{}
 
 // names includes "hash", because a btree serves every query that a hash index serves.
 var names = []string{"btree", "hash"}
@@ -105,6 +105,14 @@ func (Kind) Entry(dst []byte, x *catalog.Index, r *kind.Row) (key, val []byte) {
 		dst = value.AppendKey(dst, v, x.Parts[i].Desc, x.Parts[i].NullsFirst)
 	}
 	return r.AppendPlace(dst), r.Key
+}
+
+// DecodeParts is the inverse of Entry.
+func (Kind) DecodeParts(dst []value.Value, x *catalog.Index, key []byte) (err error) {
+	for i := 0; err == nil && i < len(dst); i++ {
+		dst[i], key, err = value.DecodeKey(x.Parts[i].Type, key, x.Parts[i].Desc, x.Parts[i].NullsFirst)
+	}
+	return err
 }
 
 // Span converts a range of values to a span of encoded entry keys.

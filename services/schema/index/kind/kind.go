@@ -37,6 +37,15 @@ type Ranged interface {
 	Entry(dst []byte, x *catalog.Index, r *Row) (key, val []byte)
 }
 
+// Covering is a Ranged kind whose entries contain the values of the parts. A read that needs only those
+// values and the primary key does not look up the rows.
+type Covering interface {
+	Ranged
+	// DecodeParts stores the first len(dst) parts of an entry in dst. key is the entry's key without
+	// the header of the index. A value is exact if value.KeyExact holds for its type.
+	DecodeParts(dst []value.Value, x *catalog.Index, key []byte) error
+}
+
 // Query holds the conditions and the order that a scan needs from an index.
 type Query struct {
 	// Conds are the conditions on each part of the index.

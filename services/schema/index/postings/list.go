@@ -77,8 +77,13 @@ func (b *block) decode(dst []entry) []entry {
 	dst = dst[:b.entries]
 	data, row := b.data, uint32(0)
 	for i := range dst {
-		if head := data[0]; head&0x81 == 0 { // the most common entry has one byte
+		// Most entries have the count 1, and a distance that takes one or two bytes.
+		if head := data[0]; head&0x81 == 0 {
 			row, data = row+uint32(head>>1), data[1:]
+			dst[i] = entry{row, 1}
+			continue
+		} else if head&1 == 0 && data[1] < 0x80 {
+			row, data = row+(uint32(head&0x7f)>>1|uint32(data[1])<<6), data[2:]
 			dst[i] = entry{row, 1}
 			continue
 		}

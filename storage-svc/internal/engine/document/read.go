@@ -3,6 +3,7 @@ package document
 import (
 	"context"
 	"io"
+	"slices"
 
 	"nodedb.internal/services/base/dberr"
 	"nodedb.internal/services/schema/plan"
@@ -24,15 +25,16 @@ type reader struct {
 	filter exec.Compiled
 	limit  limit
 
-	shards []engine.Shard
-	small  int            // rows to examine before failing with Spreads; 0 is unlimited
-	walk   *engine.Walker // set only for a scan
-	source rowSource      // replaces walk and keys in a search
-	score  *value.Value   // the last column of the next row; nil unless reuseScores has added it
-	keys   []plan.Key     // keys that remain to be read
-	looked int            // rows examined so far
-	batch  int            // rows to examine for the next batch
-	err    error          // the error to return after the current rows; io.EOF at the end
+	shards  []engine.Shard
+	small   int            // rows to examine before failing with Spreads; 0 is unlimited
+	walk    *engine.Walker // set only for a scan
+	entries *entryDecoder  // set if walk returns index entries in place of rows
+	source  rowSource      // replaces walk and keys in a search
+	score   *value.Value   // the last column of the next row; nil unless reuseScores has added it
+	keys    []plan.Key     // keys that remain to be read
+	looked  int            // rows examined so far
+	batch   int            // rows to examine for the next batch
+	err     error          // the error to return after the current rows; io.EOF at the end
 
 	key    []byte
 	vals   []value.Value
@@ -82,6 +84,10 @@ func (r *reader) Open(shards []engine.Shard, small int, budget *exec.Budget) (_ 
 	if r.about.Scans {
 		if r.walk, err = engine.NewWalker(r.table.desc.ID, shards...); err != nil {
 			return nil, err
+		}
+		if a := &r.about.Access; a.Index != 0 && len(a.Groups) == 0 {
+			r.entries = r.table.newEntryDecoder(a.Index, r.src.Columns)
+			r.walk.EntriesOnly = r.entries != nil
 		}
 	}
 	return r.buildPipeline(budget)
@@ -153,6 +159,12 @@ func (r *reader) fillBatch(ctx context.Context, b *value.Batch) error {
 func (r *reader) gatherRows(ctx context.Context, b *value.Batch) error {
 	b.Reset(r.layout.all)
 	r.passed = r.passed[:0]
+	if n := min(8*len(r.about.Access.Spans), r.batch); n > 0 {
+		for i := range b.Cols {
+			b.Cols[i].Grow(n)
+		}
+		r.passed = slices.Grow(r.passed, n)
+	}
 	for bytes := 0; b.N < r.batch && bytes < exec.BatchBytes; {
 		if r.score != nil {
 			*r.score = value.Value{}
@@ -170,7 +182,13 @@ func (r *reader) gatherRows(ctx context.Context, b *value.Batch) error {
 		if !v.Live(r.now) {
 			continue
 		}
-		if r.vals, err = r.layout.decodeRow(r.vals, prefix, v); err != nil {
+		if r.entries != nil {
+			r.vals, err = r.entries.decodeRow(r.vals, prefix, v)
+			bytes += len(prefix)
+		} else {
+			r.vals, err = r.layout.decodeRow(r.vals, prefix, v)
+		}
+		if err != nil {
 			return err
 		}
 		if r.score != nil {

@@ -4,6 +4,7 @@ import (
 	"bytes"
 	"slices"
 
+	"nodedb.internal/services/sql/exec"
 	"nodedb.internal/services/sql/expr"
 	"nodedb.internal/services/sql/expr/relevance"
 	"nodedb.internal/services/sql/value"
@@ -36,7 +37,7 @@ func (s *searcher) reuseScores() (err error) {
 		src.Project[i] = replace(e)
 	}
 	if src.Filter != nil {
-		s.filter, err = compile(replace(src.Filter))
+		s.filter, err = exec.Compile(replace(src.Filter)) // The expression is new, so caching it is useless.
 	}
 	s.src, s.layout.all, s.score = &src, append(slices.Clip(s.layout.all), score.Typ), new(value.Value)
 	return err

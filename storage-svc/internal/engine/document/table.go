@@ -22,6 +22,8 @@ type Table struct {
 	indexes []*index.Index
 	keys    []referable
 	opaque  error // see NewTable
+
+	entryLayouts []entryLayout
 }
 
 // NewTable compiles a descriptor. An engine whose values are not always tuples passes opaque.
@@ -50,6 +52,7 @@ func NewTable(c *catalog.Collection, opaque error) (*Table, error) {
 			return nil, fmt.Errorf("index %q: %w", c.Indexes[i].Name, err)
 		}
 		t.indexes = append(t.indexes, x)
+		t.addEntryLayout(x.Desc)
 		if columns := x.Desc.Referable(); columns != nil {
 			t.keys = append(t.keys, referable{x.Desc, columns})
 		}
