@@ -34,6 +34,9 @@ func TestOneSeriesAboveTheLimitIsRefused(t *testing.T) {
 	const memory, step = 512 << 20, 10_000
 	desc := cpu()
 	desc.Series.MaxSeries = length.Of[int64](2*step, 1_000_000, 1_000_000)
+	if testing.Short() { // A million series take minutes with the race detector.
+		desc.Series.MaxSeries = 2 * step
+	}
 	limit := int(desc.Series.MaxSeries)
 	n := start(t, desc, memory)
 	for from := 0; from < limit; from += step {

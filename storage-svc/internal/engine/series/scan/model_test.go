@@ -283,6 +283,9 @@ func TestScansAgreeWithModel(t *testing.T) {
 	for i := range uint64(length.Of(4, 16, 1000)) {
 		seeds = append(seeds, i+1)
 	}
+	if testing.Short() { // The model has one goroutine, so more seeds would not help the race detector.
+		seeds = seeds[:2]
+	}
 	var summarized int64
 	for s := range seed.Each(t, seeds...) {
 		m := newModel(t, s)
