@@ -52,6 +52,34 @@ func TestOneLookupPerLevel(t *testing.T) {
 	s.wantPlan(explain(`(a WHERE a.id = 1)->{1,3}(b)`), "lookups: 3")
 }
 
+// With foreign keys on both ends, an edge proves that the start vertex exists.
+func TestAnEdgeProvesItsStartVertex(t *testing.T) {
+	s := start(t).sql(t)
+	createGraph(s, 3000, `SELECT g / 3, g FROM generate_series(3, 3000) g UNION ALL VALUES (-1, 1)`)
+	children, orphan := matches(`(a WHERE a.id = 2)->{1,1}(b)`, `b.id`), matches(`ANY (a WHERE a.id = -1)->{1,2}(b)`, `b.id`)
+	s.do(`ALTER TABLE e ADD FOREIGN KEY (b) REFERENCES v`)
+	s.want(orphan, "")
+	s.want(`SELECT count(*) FROM shortest_path('social', -1, 3)`, "0")
+
+	s.do(`DELETE FROM e WHERE a = -1`, `ALTER TABLE e ADD FOREIGN KEY (a) REFERENCES v`)
+	for query, want := range map[string]string{
+		children: "6; 7; 8",
+		orphan:   "",
+		matches(`ANY (a WHERE a.id = 900)->{1,2}(b)`, `b.id`):                   "2700; 2701; 2702",
+		matches(`ANY (a WHERE a.id = -1)->{0,2}(b)`, `b.id`):                    "",
+		matches(`ANY (a WHERE a.id = 2 AND a.id % 2 = 1)->{1,2}(b)`, `b.id`):    "",
+		matches(`ANY (a WHERE a.id IN (-1, 999, 5000000000))-{1,2}(b)`, `b.id`): "111; 333; 999; 1000; 1001; 2997; 2998; 2999",
+		`SELECT count(*) FROM shortest_path('social', 1, 28)`:                   "4",
+		`SELECT count(*) FROM shortest_path('social', 1, -1)`:                   "0",
+		`SELECT count(*) FROM shortest_path('social', -1, -1)`:                  "0",
+	} {
+		s.want(query, want)
+	}
+	if plan := s.do("EXPLAIN ANALYZE " + matches(`ANY (a WHERE a.id = 900)->{1,2}(b)`, `b.id`)); strings.Count(plan, "never executed") != 2 {
+		t.Errorf("a vertex was read: %s", plan)
+	}
+}
+
 // A search from all leaves would scan the edges once for each group of them.
 func TestSearchFromAHubFollowsTheIndex(t *testing.T) {
 	s := start(t).sql(t)

@@ -7,6 +7,7 @@ import (
 	"nodedb.internal/gateway-svc/internal/graph/graphdef"
 	"nodedb.internal/gateway-svc/internal/graph/traverse"
 	"nodedb.internal/gateway-svc/internal/planner/logical"
+	"nodedb.internal/services/schema/catalog"
 	"nodedb.internal/services/sql/value"
 )
 
@@ -28,6 +29,9 @@ func describeTables(elements []*graphdef.Element) []traverse.Table {
 	tables := make([]traverse.Table, len(elements))
 	for i, e := range elements {
 		tables[i].Name = e.Name
+		tables[i].HasExactPrimaryKey = slices.EqualFunc(e.Key, e.Table.PrimaryKey, func(c *catalog.Column, id uint32) bool {
+			return c.ID == id && isKeptExactly(c.Type, c.Type)
+		})
 		for _, c := range e.Key {
 			tables[i].Key = append(tables[i].Key, c.Type)
 		}
@@ -82,9 +86,8 @@ func (r *reads) lowerEdges(lo logical.TraversalLowerer, in edgeInput, values []l
 	edges := &traverse.Edges{Values: logical.TypesOf(values), Identified: identified}
 	for i, s := range in.sources {
 		for n, end := range in.from {
-			to := s.Ends[1-end].Vertex
-			read := traverse.EdgeRead{Table: s.Number, From: s.Ends[end].Vertex.Number, To: to.Number, SkipLoops: n > 0}
-			read.ToExists = s.IsGuaranteed(1-end) && slices.ContainsFunc(r.existing, func(v *source) bool { return v.Element == to && v.showsAllRows() })
+			read := traverse.EdgeRead{Table: s.Number, From: s.Ends[end].Vertex.Number, To: s.Ends[1-end].Vertex.Number, SkipLoops: n > 0}
+			read.FromExists, read.ToExists = r.provesVertex(s, end), r.provesVertex(s, 1-end)
 			var keys, identity []logical.Column
 			if byKey {
 				keys = s.ends[end]
@@ -99,6 +102,11 @@ func (r *reads) lowerEdges(lo logical.TraversalLowerer, in edgeInput, values []l
 		}
 	}
 	return edges, nil
+}
+
+// provesVertex reports whether every edge of a table has a visible vertex at the given end.
+func (r *reads) provesVertex(edges *source, end int) bool {
+	return edges.IsGuaranteed(end) && slices.ContainsFunc(r.existing, func(v *source) bool { return v.Element == edges.Ends[end].Vertex && v.showsAllRows() })
 }
 
 // expansion estimates the step from one vertex to its neighbors.

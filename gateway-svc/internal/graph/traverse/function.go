@@ -179,6 +179,10 @@ func (c *call) evalArguments(ctx context.Context) (err error) {
 		b.AppendRow(key)
 		c.ends = append(c.ends, c.vertices.number(end.Table, b, 0))
 	}
+	if c.impliesEnds() {
+		c.markExisting(c.ends[0])
+		c.markExisting(c.ends[1])
+	}
 	if c.ends, err = c.keepExisting(ctx, c.ends); err == nil && len(c.ends) < len(c.fn.Ends) {
 		return io.EOF
 	}

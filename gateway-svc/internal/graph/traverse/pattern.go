@@ -243,6 +243,9 @@ func (o *matchOperator) readStarts(ctx context.Context) (err error) {
 			return io.EOF
 		}
 		if o.rows == nil {
+			if assumed, err := o.assumeStart(); assumed || err != nil {
+				return err
+			}
 			if o.rows, err = o.x.Open(ctx, reads[o.read].Whole); err != nil {
 				return err
 			}

@@ -15,6 +15,8 @@ var Runs, EdgesRead atomic.Uint64
 type Table struct {
 	Name string
 	Key  []value.Type
+	// HasExactPrimaryKey is set if Key is the table's primary key, and its values can be decoded from it.
+	HasExactPrimaryKey bool
 }
 
 // Graph holds what all nodes need to know about their graph. Reads refer to tables by their position.
@@ -69,9 +71,9 @@ type EdgeRead struct {
 	From, To int // vertex tables
 	// SkipLoops is set if another read already returns the edges from a vertex to itself.
 	SkipLoops bool
-	// ToExists is set if a foreign key proves that the vertex at the other end exists, and no row
-	// policy hides it.
-	ToExists bool
+	// FromExists and ToExists are set if a foreign key proves that the vertex at that end exists, and
+	// no row policy hides it.
+	FromExists, ToExists bool
 }
 
 func (es *Edges) isIndexed() bool {

@@ -275,8 +275,7 @@ func (s *store) addEdges(set *edgeSet, r *EdgeRead, b *value.Batch, all bool) {
 	from, to, keys, values := s.splitEdges(set.Edges, r, b)
 	set.edges = slices.Grow(set.edges, b.N)
 	s.vertices.grow(r.To, b.N)
-	// The foreign key may be younger than an old snapshot, and it need not hold in the middle of a statement.
-	exists := r.ToExists && !s.x.OldSnapshot && !s.x.Nested
+	exists := r.ToExists && trustsForeignKeys(s.x)
 	for row := range b.N {
 		v := s.vertexOfRow(r.From, &from, row, all)
 		if v < 0 || set.loaded.get(v) > 0 || hasNull(&to, row) {
