@@ -12,6 +12,7 @@ import (
 	"nodedb.internal/services/base/dberr"
 	"nodedb.internal/services/schema/catalog"
 	"nodedb.internal/services/schema/change"
+	"nodedb.internal/services/schema/plan"
 	"nodedb.internal/storage-svc/internal/mvcc"
 )
 
@@ -49,6 +50,7 @@ type logSizes struct {
 	limit     int64    // this shard's share of Config.MaxChangeLog, or 0 before the first measurement
 	measured  logBytes // as of the last measurement
 	grown     logBytes // applied since the last measurement began
+	owed      int64    // bytes that table logs have gained on a full disk since the last trim began
 	shrunk    bool     // Records may have been removed since the last measurement began.
 	trimming  bool     // A goroutine is trimming the table logs to size.
 }
@@ -60,37 +62,41 @@ type logSize struct {
 	bytes int64
 }
 
-// recordGrowth counts applied records, and starts to trim the table logs if they may be too large.
-// Caller holds Shard.mu.
+// recordGrowth counts applied records. Caller holds Shard.mu.
 func (cl *changeLogs) recordGrowth(added logBytes) {
-	s, z := cl.s, &cl.sizes
+	z := &cl.sizes
 	z.grown[tableLogs] += added[tableLogs]
 	z.grown[topicLogs] += added[topicLogs]
-	if added[tableLogs] == 0 || z.trimming {
+	if added[tableLogs] == 0 {
 		return
 	}
+	if cl.s.checkDiskSpace(plan.Writes) != nil {
+		z.owed += added[tableLogs]
+	}
+	cl.startTrimIfDue()
+}
+
+// startTrimIfDue trims the table logs in the background if they may be too large. Caller holds Shard.mu.
+func (cl *changeLogs) startTrimIfDue() {
+	s, z := cl.s, &cl.sizes
 	// If a trim cannot reach the limit, the second condition keeps every entry from starting another.
 	over := z.measured[tableLogs]+z.grown[tableLogs] > z.limit && z.grown[tableLogs] > z.limit/16
-	if !over && !s.isDiskFull() {
+	if z.trimming || !over && z.owed == 0 {
 		return
 	}
 	z.trimming = true
 	s.tasks.Go(func() {
-		if err := s.LimitChangeLogs(s.ctx); err != nil && s.ctx.Err() == nil {
+		err := s.LimitChangeLogs(s.ctx)
+		if err != nil && s.ctx.Err() == nil {
 			s.log.Debug("cannot trim the change logs to their size limit", "shard", s.id, "error", err)
 		}
 		s.mu.Lock()
 		defer s.mu.Unlock()
-		z.trimming = false
-		if s.lead.ready && s.ctx.Err() == nil {
-			grown := z.grown // The records that arrived meanwhile may call for another trim.
-			z.grown = logBytes{}
-			cl.recordGrowth(grown)
+		if z.trimming = false; err == nil && s.lead.ready { // The records that arrived meanwhile may call for another trim.
+			cl.startTrimIfDue()
 		}
 	})
 }
-
-func (s *Shard) isDiskFull() bool { return s.opts.Space != nil && s.opts.Space() != nil }
 
 // recordShrinking notes that records may have been removed. Caller holds Shard.mu.
 func (cl *changeLogs) recordShrinking() { cl.sizes.shrunk = true }
@@ -140,7 +146,8 @@ func (cl *changeLogs) exclusively(ctx context.Context, f func(context.Context) e
 func (cl *changeLogs) trimToSize(ctx context.Context) error {
 	s := cl.s
 	s.mu.Lock()
-	ready, before := s.lead.ready, cl.sizes
+	ready, owed := s.lead.ready, cl.sizes.owed
+	cl.sizes.owed = 0
 	s.mu.Unlock()
 	if !ready {
 		return nil
@@ -149,12 +156,9 @@ func (cl *changeLogs) trimToSize(ctx context.Context) error {
 	if err != nil {
 		return err
 	}
-	target := total[tableLogs]
+	target := total[tableLogs] - owed
 	if target > limit {
 		target = limit / 4 * 3
-	}
-	if before.grown[tableLogs] > 0 && s.isDiskFull() {
-		target = min(target, total[tableLogs]-before.grown[tableLogs])
 	}
 	if target == total[tableLogs] {
 		return nil
