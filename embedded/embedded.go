@@ -52,6 +52,9 @@ type Config struct {
 	// IndexMemory is the memory for vector and text indexes in bytes. The default is a quarter of the
 	// available memory.
 	IndexMemory int64
+	// WebhookAllow lists the hosts and networks to which webhooks may connect, as --webhook-allow does.
+	// By default there are none.
+	WebhookAllow string
 	// StartTimeout limits how long Start waits for the database to be ready. By default there is no
 	// limit, because replaying a long log can be slow.
 	StartTimeout time.Duration
@@ -81,8 +84,10 @@ func New(cfg Config) *Services {
 	if cfg.Listen != "" {
 		front.PG.Addr = cfg.Listen
 	}
+	gate := gateway.DefaultConfig()
+	gate.WebhookAllow = cfg.WebhookAllow
 	s := &Services{Frontend: frontend.With(front)}
-	s.All = []process.Service{membership.New(members), storage.New(store), gateway.New(), s.Frontend}
+	s.All = []process.Service{membership.New(members), storage.New(store), gateway.With(gate), s.Frontend}
 	return s
 }
 

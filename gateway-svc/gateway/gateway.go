@@ -7,6 +7,7 @@ import (
 	"context"
 	"fmt"
 
+	"nodedb.internal/gateway-svc/internal/event/webhook"
 	"nodedb.internal/gateway-svc/internal/executor"
 	"nodedb.internal/gateway-svc/internal/feed"
 	"nodedb.internal/gateway-svc/internal/locks"
@@ -27,7 +28,11 @@ import (
 )
 
 // Config holds the settings of the gateway service.
-type Config struct{ API executor.Config }
+type Config struct {
+	API executor.Config
+	// WebhookAllow lists the destinations of webhooks, in the form of webhook.ParseAllowList.
+	WebhookAllow string
+}
 
 // DefaultConfig returns the defaults.
 func DefaultConfig() Config { return Config{API: executor.DefaultConfig()} }
@@ -37,7 +42,8 @@ func (c *Config) Validate() error {
 	if c.API.Plans < 1 || c.API.OpenSessions < 1 || c.API.Text < 1 {
 		return fmt.Errorf("gateway-plans, gateway-sessions and the maximum statement length must be greater than 0")
 	}
-	return nil
+	_, err := webhook.ParseAllowList(c.WebhookAllow)
+	return err
 }
 
 // Gateway is the gateway service, which plans and executes statements.
@@ -66,6 +72,7 @@ func (g *Gateway) Configure(set *config.Set) {
 	set.Int(&g.cfg.API.Plans, "gateway-plans", "maximum number of query plans in the gateway's plan cache")
 	set.Int(&g.cfg.API.OpenSessions, "gateway-sessions", "maximum number of sessions with an open transaction on the gateway")
 	set.Duration(&g.cfg.API.Slow, "log-min-duration-statement", "log statements that take at least this long; 0: disabled")
+	set.String(&g.cfg.WebhookAllow, "webhook-allow", "hosts and networks to which webhooks may connect, such as hooks.example.com:443,10.1.0.0/16:8080; empty: none")
 	set.Check(g.cfg.Validate)
 }
 
@@ -74,6 +81,7 @@ func (g *Gateway) Build(env *process.Env) error {
 	if err := g.cfg.Validate(); err != nil {
 		return &process.UsageError{Cause: err}
 	}
+	webhookAllow, _ := webhook.ParseAllowList(g.cfg.WebhookAllow) // Validate has checked it.
 	members := env.Directory().Membership()
 	g.catalog = env.Catalog()
 	var coordinator *txn.Coordinator
@@ -99,7 +107,7 @@ func (g *Gateway) Build(env *process.Env) error {
 	server := executor.New(g.cfg.API, executor.Deps{
 		Catalog: g.catalog, Registries: env.Registries(), Members: members, Coordinator: coordinator, Feed: feeds, Plans: plans, Stats: figures,
 		Virtual: pgcatalog.New(), Objects: pgcatalog.NewObjects, Sequences: numbers, Locks: held, Peers: env.Peers, Secrets: env.Secrets, Notifier: office,
-		SecurityAdmin: env.Steward(), Lease: env.Lease(),
+		SecurityAdmin: env.Steward(), Lease: env.Lease(), WebhookAllow: webhookAllow,
 		Memory: env.QueryMemory(), Metrics: executor.NewMetrics(env.Metrics()), Logger: env.Logger(),
 	})
 	env.Repaired(plans.Clear)
@@ -141,7 +149,7 @@ func (g *Gateway) Build(env *process.Env) error {
 		// Other gateways take over the sessions that this one refuses.
 		env.Leave("open transactions", server.Leave)
 	}
-	buildTasks(taskDeps{env: env, coordinator: coordinator, feeds: feeds, server: server})
+	buildTasks(taskDeps{env: env, coordinator: coordinator, feeds: feeds, server: server, webhookAllow: webhookAllow})
 	env.Serve(server)
 	return nil
 }

@@ -4,6 +4,7 @@ import (
 	"context"
 
 	"nodedb.internal/gateway-svc/internal/event"
+	"nodedb.internal/gateway-svc/internal/event/webhook"
 	"nodedb.internal/gateway-svc/internal/executor"
 	"nodedb.internal/gateway-svc/internal/feed"
 	"nodedb.internal/gateway-svc/internal/group"
@@ -20,11 +21,12 @@ import (
 
 // taskDeps holds what the sources of background tasks are built from.
 type taskDeps struct {
-	env         *process.Env
-	coordinator *txn.Coordinator
-	feeds       *feed.Feed
-	server      *executor.Gateway
-	runner      *event.Runner
+	env          *process.Env
+	coordinator  *txn.Coordinator
+	feeds        *feed.Feed
+	server       *executor.Gateway
+	runner       *event.Runner
+	webhookAllow webhook.AllowList
 }
 
 // taskSources lists the features that have background tasks.
@@ -53,6 +55,7 @@ func buildTasks(d taskDeps) {
 		Clock: clock.Now, Timestamp: d.coordinator.Timestamp, Logger: env.Logger(), Metrics: env.Metrics(),
 	})
 	d.runner.Register(taskSources(d)...)
+	d.runner.Register(reactionSources(d)...)
 	d.server.UseTasks(d.runner)
 	env.Go(lifecycle.GatewayEnable, "background tasks", d.runner.Run)
 	env.Leave("background steps", d.runner.Leave)

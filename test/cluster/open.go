@@ -44,6 +44,7 @@ func Open(t testing.TB, cfg embedded.Config) *Database {
 		if clusterMode(t) == nodes {
 			of = Config{Nodes: 3, Shards: of.Shards}
 		}
+		of.Env = []string{"NODEDB_WEBHOOK_ALLOW=" + cfg.WebhookAllow}
 		c := Start(t, of)
 		return &Database{dsn: c.DSN()}
 	}

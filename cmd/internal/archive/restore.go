@@ -234,7 +234,8 @@ func (l *loader) createCollections(ctx context.Context) error {
 	return nil
 }
 
-// sourcesFirst orders the collections so that each view comes after the collections that it uses.
+// sourcesFirst orders the collections so that each view comes after the collections that it uses,
+// and the topic of an alert after that alert.
 func sourcesFirst(tables []*Table) (all []*catalog.Collection) {
 	left := map[catalog.ID]*catalog.Collection{}
 	for _, t := range tables {
@@ -246,6 +247,9 @@ func sourcesFirst(tables []*Table) (all []*catalog.Collection) {
 			delete(left, id)
 			for i := 0; c.View != nil && i < len(c.View.Sources); i++ {
 				add(c.View.Sources[i].ID)
+			}
+			if c.OwnedBy != nil {
+				add(c.OwnedBy.Collection)
 			}
 			all = append(all, c)
 		}

@@ -4,6 +4,7 @@ import (
 	"context"
 	"strings"
 
+	"nodedb.internal/gateway-svc/internal/trigger"
 	"nodedb.internal/services/base/dberr"
 	"nodedb.internal/services/schema/catalog"
 	"nodedb.internal/services/sql/expr/fn"
@@ -28,6 +29,10 @@ type Tx interface {
 	Call(id catalog.ID, args ...value.Value) (value.Value, error)
 	// CallTrigger calls a trigger function for an event.
 	CallTrigger(id catalog.ID, event *fn.TriggerData) error
+	// Receipt returns the token for the events that the transaction has read from consumer groups.
+	Receipt() string
+	// FireAsync fires an asynchronous trigger for a committed change that has the given trigger depth.
+	FireAsync(t *trigger.Async, depth uint8, old, new []value.Value) error
 }
 
 // State is the condition of a task that its cursor records.

@@ -10,6 +10,7 @@ import (
 	"time"
 
 	"nodedb.internal/gateway-svc/internal/event"
+	"nodedb.internal/gateway-svc/internal/event/webhook"
 	"nodedb.internal/gateway-svc/internal/feed"
 	"nodedb.internal/gateway-svc/internal/locks"
 	"nodedb.internal/gateway-svc/internal/notify"
@@ -85,6 +86,8 @@ type Deps struct {
 	Memory  *exec.Pool
 	Metrics *Metrics
 	Logger  *slog.Logger
+	// WebhookAllow lists the destinations that this gateway allows, for the warning of CREATE CONSUMER GROUP.
+	WebhookAllow webhook.AllowList
 }
 
 // Gateway is the implementation of rpcclient.Gateway.

@@ -35,6 +35,9 @@ func (x *execution) runCreateGroup(ctx context.Context, s *ast.CreateGroup) erro
 	if err := group.SetOptions(g, s.Options); err != nil {
 		return err
 	}
+	if err := x.checkWebhook(g); err != nil {
+		return err
+	}
 	return x.createGroup(ctx, g)
 }
 
@@ -106,8 +109,13 @@ func (x *execution) runAlterGroup(ctx context.Context, s *ast.AlterGroup) error 
 		if x.view.snap.User(g.Owner) == nil {
 			err = dberr.New(dberr.UndefinedObject, "role \"%s\" does not exist", g.Owner)
 		}
+	case s.Pause || s.Resume:
+		err = pauseWebhook(&g, s.Pause)
 	default:
 		err = group.SetOptions(&g, s.Options)
+	}
+	if err == nil && g.Webhook != old.Webhook {
+		err = x.checkWebhook(&g)
 	}
 	if err != nil {
 		return err

@@ -56,6 +56,9 @@ func statementHandlers() []statementHandler {
 		handler[*ast.Drop]{run: (*execution).runDrop},
 		handler[*ast.CreateSchema]{run: (*execution).runCreateSchema},
 		handler[*ast.CreateTableAs]{run: (*execution).runCreateTableAs, describe: (*execution).describeCreateTableAs},
+		handler[*ast.CreateAlert]{run: (*execution).runCreateAlert},
+		handler[*ast.CreateWithWebhook]{run: (*execution).runCreateWithWebhook},
+		handler[*ast.DropDeadLetters]{run: (*execution).dropDeadLetters},
 		handler[*ast.Refresh]{run: (*execution).refreshMaterializedView},
 		handler[*ast.AlterSequence]{run: (*execution).alterSequence},
 

@@ -57,8 +57,8 @@ func (v *sessionView) StreamingViewStatuses(ctx context.Context, views []*catalo
 	return v.x.g.streamingViews.Statuses(ctx, views, true)
 }
 
-// ResumeStreaming implements backup.Session.
-func (s backupSession) ResumeStreaming(ctx context.Context, change *catalog.Change) error {
+// DefineTask implements backup.Session.
+func (s backupSession) DefineTask(ctx context.Context, change *catalog.Change) error {
 	return s.x.defineTasks(ctx, func() error { return s.x.applyCatalogChanges(ctx, change) })
 }
 

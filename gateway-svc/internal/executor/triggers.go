@@ -12,7 +12,9 @@ import (
 	"nodedb.internal/services/base/dberr"
 	"nodedb.internal/services/schema/catalog"
 	"nodedb.internal/services/schema/plan"
+	"nodedb.internal/services/sql/expr"
 	"nodedb.internal/services/sql/lock"
+	"nodedb.internal/services/sql/value"
 )
 
 const replicationRoleSetting = "session_replication_role"
@@ -51,6 +53,16 @@ func (s triggerSession) DeferEvent(e trigger.Event) (bool, error) {
 var errRestrictedTrigger = dberr.New(dberr.InsufficientPrivilege, "cannot fire deferred trigger within security-restricted operation")
 
 func (s triggerSession) CountFiring(t *catalog.Trigger) { s.g.deps.Metrics.countFiring(t) }
+
+// FireAsync fires an asynchronous trigger for a committed change. The changes that the function makes are
+// one level deeper.
+func (tx *Tx) FireAsync(t *trigger.Async, depth uint8, old, new []value.Value) error {
+	return tx.run(func(c *expr.Ctx) error {
+		x := tx.r.x
+		x.txn().SetTriggerDepth(depth + 1)
+		return trigger.NewQueue(c, nil, triggerSession{x}).FireCommitted(t, depth, old, new) // It keeps no rows.
+	})
+}
 
 // fireDeferredTriggers fires the events of constraint triggers that wait in the block's transaction. It
 // fires all of them before a commit, and otherwise those that SET CONSTRAINTS has made immediate. The

@@ -107,27 +107,26 @@ func (l *Layout) indexOf(column uint32) int { return slices.Index(l.ids, column)
 
 // Row converts one of the change's images to the public columns of table, which is a later version of
 // the change's table. A column that was added since has its default if that was a constant and the table
-// was not rewritten, and is otherwise NULL. The result is false if the type of a column has changed.
-func (c *Change) Row(image []value.Value, table *catalog.Collection) (row []value.Value, ok bool) {
+// was not rewritten, and is otherwise NULL. If the type of a column has changed, its value is converted
+// through its text, which can fail.
+func (c *Change) Row(image []value.Value, table *catalog.Collection, env *value.Env) (row []value.Value, err error) {
 	for i := range table.Columns {
 		col := &table.Columns[i]
 		if col.State != catalog.Public {
 			continue
 		}
-		switch at := c.Layout.indexOf(col.ID); {
-		case at < 0:
-			missing, err := missingValue(col)
-			if err != nil {
-				return nil, false
-			}
-			row = append(row, missing)
-		case c.Layout.types[at].Bare() != col.Type.Bare():
-			return nil, false
-		default:
-			row = append(row, image[at])
+		var v value.Value
+		if at := c.Layout.indexOf(col.ID); at < 0 {
+			v, err = missingValue(col)
+		} else if v = image[at]; !v.IsNull() && c.Layout.types[at].Bare() != col.Type.Bare() {
+			v, err = value.Parse(col.Type, value.TextOf(v, env), env)
 		}
+		if err != nil {
+			return nil, err
+		}
+		row = append(row, v)
 	}
-	return row, true
+	return row, nil
 }
 
 // valueSlab allocates many short slices of values at once.

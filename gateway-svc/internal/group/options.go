@@ -21,12 +21,16 @@ func SetOptions(g *catalog.Group, options []ast.Option) error {
 	seen := map[string]bool{}
 	for i := range options {
 		o := &options[i]
-		set := setters[o.Name]
+		set, ofWebhook := setters[o.Name], strings.HasPrefix(o.Name, webhookPrefix)
 		switch {
-		case set == nil || o.Namespace != "":
+		case set == nil && !ofWebhook || o.Namespace != "":
 			return dberr.New(dberr.InvalidParameterValue, "unrecognized parameter \"%s\"", o.Name)
 		case seen[o.Name]:
 			return dberr.New(dberr.InvalidParameterValue, "parameter \"%s\" specified more than once", o.Name)
+		case ofWebhook:
+			if err := setWebhookOption(g, o); err != nil {
+				return err
+			}
 		case g.ID != 0 && o.Name != "lease":
 			return dberr.New(dberr.FeatureNotSupported, "parameter \"%s\" of a consumer group cannot be changed", o.Name).
 				WithHint("Use RESET to move the offsets, or create another group.")

@@ -25,6 +25,10 @@ func fixedSources() map[string]source {
 func liveSources() map[string]source {
 	return map[string]source{
 		"nodedb_change_streams":         changeStreams,
+		"nodedb_alerts":                 alertRows,
+		"nodedb_alert_states":           alertStateRows,
+		"nodedb_dead_letters":           deadLetterRows,
+		"nodedb_webhooks":               webhookRows,
 		"nodedb_index_memory":           indexMemory,
 		"nodedb_retention_policies":     retentionPolicies,
 		"nodedb_schedule_runs":          scheduleRuns,

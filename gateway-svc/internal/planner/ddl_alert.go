@@ -37,7 +37,7 @@ func planCreateAlert(b *binder, p *physical.Prepared, q *ast.CreateAlert) (err e
 
 // planAlterAlert plans the forms of ALTER ALERT that pause, resume or redefine an alert.
 func planAlterAlert(b *binder, p *physical.Prepared, q *ast.AlterAlert) error {
-	p.Command = "ALTER ALERT"
+	p.Command, p.DefinesTask = "ALTER ALERT", true
 	old, err := b.findAlterTarget(p, &q.Name, q.IfExists)
 	if old == nil || err != nil {
 		return err

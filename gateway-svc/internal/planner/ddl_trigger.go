@@ -28,7 +28,7 @@ func (b *binder) planCreateTrigger(p *physical.Prepared, q *ast.CreateTrigger) e
 	if err != nil {
 		return err
 	}
-	if t.Async != nil { // It runs as the owner, and turns on change capture.
+	if p.DefinesTask = t.Async != nil; p.DefinesTask { // It runs as the owner, and turns on change capture.
 		if err := b.authorizer().Owns(c); err != nil {
 			return err
 		}
@@ -167,7 +167,7 @@ func (b *binder) planRestartTrigger(p *physical.Prepared, q *ast.RestartTrigger)
 		return dberr.New(dberr.WrongObjectType, "trigger \"%s\" for table \"%s\" is not asynchronous", t.Name, c.Name)
 	}
 	restarted := *t
-	restarted.Async = &catalog.AsyncTrigger{}
+	restarted.Async, p.DefinesTask = &catalog.AsyncTrigger{}, true
 	b.addAlterActions(p, c, []catalog.Action{{PutTrigger: &restarted}})
 	return nil
 }
@@ -190,6 +190,7 @@ func (b *binder) planDropTrigger(p *physical.Prepared, q *ast.DropTrigger) error
 	}
 	switch t := c.TriggerNamed(q.Name); {
 	case t != nil:
+		p.DefinesTask = t.Async != nil
 		b.addAlterActions(p, c, []catalog.Action{{DropTrigger: t.ID}})
 	case q.IfExists:
 		addNotice(p, dberr.SuccessfulCompletion, "trigger \"%s\" for relation \"%s\" does not exist, skipping", q.Name, c.Name)
@@ -209,6 +210,7 @@ func setTriggerModes(p *physical.Prepared, c *catalog.Collection, a *ast.AlterAc
 	for i := range c.Triggers {
 		if t := &c.Triggers[i]; a.Name == "" || a.Name == t.Name {
 			actions = append(actions, catalog.Action{AlterTrigger: &catalog.AlterTrigger{ID: t.ID, Mode: triggerModes[a.Kind]}})
+			p.DefinesTask = p.DefinesTask || t.Async != nil
 		}
 	}
 	if a.Name != "" && actions == nil {

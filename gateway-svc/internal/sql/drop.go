@@ -89,6 +89,9 @@ func (p *parser) dropNodeDBObject(at ast.At) ast.Stmt {
 	if p.acceptWord("schedule") {
 		return p.dropSchedule(at)
 	}
+	if p.acceptDeadLetters() {
+		return p.dropDeadLetters(at)
+	}
 	if p.acceptRetentionPolicy() {
 		return p.dropRetentionPolicy(at)
 	}

@@ -38,6 +38,10 @@ func (p *parser) alterGroup(at ast.At) ast.Stmt {
 	switch {
 	case p.accept2(kwOwner, kwTo):
 		s.Owner = p.parseRole()
+	case p.acceptWord("pause"):
+		s.Pause = true
+	case p.acceptWord("resume"):
+		s.Resume = true
 	case p.accept(kwSet):
 		s.Options = p.relOptions()
 	default:

@@ -323,6 +323,9 @@ func (p *parser) parseShow() ast.Stmt {
 	if s := p.showSchedules(at); s != nil {
 		return s
 	}
+	if s := p.showReactions(); s != nil {
+		return s
+	}
 	if s := p.showAudit(at); s != nil {
 		return s
 	}

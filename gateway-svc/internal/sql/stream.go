@@ -17,7 +17,7 @@ func (p *parser) createStream(at ast.At) ast.Stmt {
 	if p.accept(kwWith) {
 		s.Options = p.relOptions()
 	}
-	return s
+	return withWebhook(s, s.Name, &s.Options)
 }
 
 // streamTables parses a list of tables, each with optional columns and an optional row filter.

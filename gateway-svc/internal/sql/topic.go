@@ -7,7 +7,7 @@ func (p *parser) createTopic(at ast.At) ast.Stmt {
 	s := &ast.CreateTable{At: at, Collection: true, Type: ast.Topic, IfNotExists: p.ifNotExists()}
 	s.Name = p.parseName()
 	s.With = p.withOptions()
-	return s
+	return withWebhook(s, s.Name, &s.With)
 }
 
 // parsePublish reads PUBLISH TO topic [KEY key] payload, which is an INSERT of one row.

@@ -29,9 +29,16 @@ func defineExecution(c *catalog.Collection, t *catalog.Trigger, options []ast.Op
 	return t.CheckAsync(c)
 }
 
+// maxDepth limits the chains of asynchronous triggers that fire each other, so that a cycle ends.
+const maxDepth = 16
+
+// ErrTooDeep is the error of a change that is at the end of too long a chain of asynchronous triggers.
+var ErrTooDeep = dberr.New(dberr.StatementTooComplex, "asynchronous triggers have fired each other more than %d times", maxDepth)
+
 // FireCommitted fires an asynchronous trigger for a committed change, if the trigger selects
 // that change. old and new have the table's public columns, and are nil if the change has no such row.
-func (q *Queue) FireCommitted(a *Async, old, new []value.Value) error {
+// depth is the number of asynchronous triggers that have led to the change.
+func (q *Queue) FireCommitted(a *Async, depth uint8, old, new []value.Value) error {
 	event := catalog.UpdateEvent
 	if old == nil {
 		event = catalog.InsertEvent
@@ -43,9 +50,13 @@ func (q *Queue) FireCommitted(a *Async, old, new []value.Value) error {
 		return nil
 	}
 	holds, err := q.conditionHolds(s, s.afterRow[0], old, new)
-	if holds {
-		_, err = q.call(s, s.afterRow[0], old, new)
+	switch {
+	case !holds:
+		return err
+	case depth >= maxDepth:
+		return ErrTooDeep
 	}
+	_, err = q.call(s, s.afterRow[0], old, new)
 	return err
 }
 

@@ -206,7 +206,7 @@ func (x *Stmt) newRequest(params []value.Value) *wire.ExecuteRequest {
 	by.Enforcement = by.Enforcement || x.settling.Load()
 	return &wire.ExecuteRequest{
 		Params: params, TimeZone: x.s.TimeZone, Now: x.s.Now, LockTimeoutMS: x.s.LockTimeout.Milliseconds(),
-		Session: x.t.session.Load(), By: by,
+		Session: x.t.session.Load(), By: by, TriggerDepth: uint8(x.t.depth.Load()),
 	}
 }
 

@@ -68,6 +68,10 @@ func (t *Txn) HasDeferredEvents(table catalog.ID) bool {
 	return slices.ContainsFunc(t.events, func(e DeferredEvent) bool { return e.Table().ID == table })
 }
 
+// SetTriggerDepth sets the number of asynchronous triggers that have led to the transaction's next writes.
+// The change log stores it with each change.
+func (t *Txn) SetTriggerDepth(depth uint8) { t.depth.Store(uint32(depth)) }
+
 // errCascadeRunsCode means that the statement began before a table that it reaches through foreign keys
 // had triggers, and so is not prepared to run nested statements.
 var errCascadeRunsCode = dberr.New(dberr.SchemaChanged, "could not serialize access: a referential action reached a new trigger or function")

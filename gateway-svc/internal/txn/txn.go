@@ -59,6 +59,7 @@ type Txn struct {
 	deferrals
 	reads    readSet
 	session  atomic.Uint64     // session of the transaction's statements
+	depth    atomic.Uint32     // trigger depth of the transaction's next changes
 	key      *wire.Idempotency // idempotency key of the commit, or nil
 	affected int64             // row count that is stored with the outcome
 }

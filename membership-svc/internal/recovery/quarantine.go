@@ -32,7 +32,7 @@ func Quarantine(s *metagroup.State, now time.Time) (records []metagroup.Record, 
 		if len(dangling) == 0 || !r.MayBeQuarantined() || catalog.RecordLocks.Get(s.Catalog, r.Place()) != nil {
 			continue
 		}
-		value, err := json.Marshal(r.Public().Value)
+		value, err := json.Marshal(r.Displayed().Value)
 		if err != nil {
 			return nil, nil, fmt.Errorf("encode record %s: %w", r.Place(), err)
 		}

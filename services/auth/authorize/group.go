@@ -4,6 +4,9 @@ import "nodedb.internal/services/schema/catalog"
 
 // putGroup authorizes creating or changing a consumer group. A new owner must be able to read the source.
 func (j *Authorizer) putGroup(g *catalog.Group) error {
+	if changesWebhook(j.snap.Group(g.ID), g) && !j.role.Inherits(catalog.UseWebhooks) {
+		return permissionError("must be superuser or have privileges of pg_use_webhooks to define a webhook")
+	}
 	if old := j.snap.Group(g.ID); old != nil {
 		if err := j.MustOwn(old.Owner, "consumer group", old.Name); err != nil || old.Owner == g.Owner {
 			return err
@@ -21,6 +24,17 @@ func (j *Authorizer) putGroup(g *catalog.Group) error {
 		return permissionError("permission denied for %s %s", source.Type, source.Name)
 	}
 	return nil
+}
+
+// changesWebhook reports whether g has a webhook that old, which may be nil, lacks. Pausing is no change,
+// so that an owner can always stop a webhook.
+func changesWebhook(old, g *catalog.Group) bool {
+	if g.Webhook == nil || old == nil || old.Webhook == nil {
+		return g.Webhook != nil
+	}
+	before := *old.Webhook
+	before.Paused = before.Paused || g.Webhook.Paused
+	return before != *g.Webhook
 }
 
 // dropGroup also allows the owner of the source to drop a group, because the group makes the source keep events.

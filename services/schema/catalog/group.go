@@ -63,6 +63,8 @@ func (g *Group) Check() error {
 		return dberr.New(dberr.InvalidParameterValue, "a consumer group must have between 1 and %d partitions", MaxPartitions)
 	case g.Lease < time.Millisecond || g.Lease > MaxLease:
 		return dberr.New(dberr.InvalidParameterValue, "the lease of a consumer group must be between 1 millisecond and 12 hours")
+	case g.Webhook != nil:
+		return g.Webhook.Check()
 	}
 	return nil
 }

@@ -86,6 +86,17 @@ func (w *Webhook) Origin() string {
 	return u.Scheme + "://" + u.Host
 }
 
+// Displayed returns the record as SQL may show it. Unlike Public, it also withholds the URL and the
+// secret of a webhook.
+func (r Record) Displayed() Record {
+	if g, ok := r.Value.(*Group); ok && g.Webhook != nil {
+		shown, hook := *g, *g.Webhook
+		hook.URL, hook.Secret, shown.Webhook = g.Webhook.Origin(), Withheld, &hook
+		r.Value = &shown
+	}
+	return r.Public()
+}
+
 // Keys returns the keys that sign each request. A secret that starts with "whsec_" lists keys in base64,
 // separated by spaces, so that a receiver can change its key without a gap. Any other text is one key.
 func (w *Webhook) Keys() (keys [][]byte, err error) {

@@ -39,6 +39,10 @@ func TestColumnsOnPostgres(t *testing.T) {
 	}
 	want, got := columns(t, c), columns(t, connect(t, start(t)))
 	want["pg_catalog.nodedb_change_streams"] = "v: oid oid, schema name, name name, owner name, table_schema name, table_name name, table_dropped boolean, columns name[], row_filter text, operations text, retention interval, started_at timestamp with time zone, comment text"
+	want["pg_catalog.nodedb_alert_states"] = "v: schema name, alert name, labels jsonb, state text, since timestamp with time zone, value jsonb"
+	want["pg_catalog.nodedb_alerts"] = "v: relid oid, schema name, name name, owner name, source text, condition text, hold_for interval, every interval, channels text[], topic name, state text, pending bigint, firing bigint, last_error text"
+	want["pg_catalog.nodedb_dead_letters"] = "v: kind text, schema name, source name, consumer name, position text, failed_at timestamp with time zone, attempts integer, error text, event jsonb"
+	want["pg_catalog.nodedb_webhooks"] = "v: schema name, source name, name name, owner name, receiver text, signed boolean, format text, batch_size integer, max_attempts integer, state text, dead_letters bigint, last_error text"
 	want["pg_catalog.nodedb_index_memory"] = "v: node text, relid oid, index_relid oid, schema_name name, collection_name name, index_name name, state text, rows bigint, dead_rows bigint, backlog bigint, bytes bigint, node_bytes bigint, node_limit bigint"
 	want["pg_catalog.nodedb_retention_policies"] = "v: relid oid, schema_name name, collection_name name, policy_name name, drop_after interval, paused boolean, column_name name"
 	want["pg_catalog.nodedb_schedule_runs"] = "v: schedule_id oid, schedule_name name, run_id bigint, due_at timestamp with time zone, started_at timestamp with time zone, ended_at timestamp with time zone, status text, message text"

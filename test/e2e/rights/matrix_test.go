@@ -66,6 +66,9 @@ const matrixObjects = `
 	CREATE TRIGGER same BEFORE UPDATE ON plain FOR EACH ROW EXECUTE FUNCTION suppress_redundant_updates_trigger();
 	CREATE VIEW invoked WITH (security_invoker) AS SELECT * FROM t;
 	CREATE PROPERTY GRAPH g VERTEX TABLES (t) EDGE TABLES (t AS loops SOURCE KEY (id) REFERENCES t DESTINATION KEY (id) REFERENCES t);
+	CREATE ALERT al ON t WHEN count(*) < 0 EVERY '1 day';
+	CREATE TABLE watched (id int);
+	CREATE TRIGGER later AFTER UPDATE ON watched FOR EACH ROW WITH (execution = async) EXECUTE FUNCTION suppress_redundant_updates_trigger();
 	CREATE VIEW shown AS SELECT id FROM t;
 	CREATE MATERIALIZED VIEW kept AS SELECT id FROM t;
 	CREATE TABLE watched (id int PRIMARY KEY);
@@ -212,6 +215,12 @@ var statements = map[string]map[string]privilegeLevel{
 	"AlterSchedule":  {"ALTER SCHEDULE m_yearly PAUSE": owner},
 	"DropSchedule":   {"DROP SCHEDULE m_yearly": owner},
 	"ShowSchedules":  {"SHOW SCHEDULES": anybody, "SHOW SCHEDULE m_yearly": owner},
+
+	"CreateAlert":       {"CREATE ALERT m.made ON m.t WHEN count(*) > 0": owner},
+	"AlterAlert":        {"ALTER ALERT m.al PAUSE": owner, "ALTER ALERT m.al RENAME TO other": owner, "DROP ALERT m.al": owner, "TABLE m.al": granted},
+	"CreateWithWebhook": {"CREATE TOPIC m.made WITH (webhook_url = 'http://localhost')": superuser},
+	"RestartTrigger":    {"ALTER TRIGGER later ON m.watched RESTART": owner},
+	"DropDeadLetters":   {"DROP DEAD LETTERS OF TRIGGER later ON m.watched": owner},
 
 	"AlterDefaults":  {"ALTER DEFAULT PRIVILEGES FOR ROLE m_owner GRANT SELECT ON TABLES TO m_group": owner},
 	"AlterDatabase":  {"ALTER DATABASE nodedb OWNER TO m_owner": superuser},

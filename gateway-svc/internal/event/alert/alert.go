@@ -32,8 +32,9 @@ import (
 const Kind = "alert"
 
 const (
-	// maxTransitions limits the transitions of one step. The next step follows at once if there are more.
-	maxTransitions = 500
+	// maxTransitions limits the transitions of one step, so that their notifications fit into one
+	// transaction. The next step follows at once if there are more.
+	maxTransitions = 200
 	// maxGroupBytes limits the labels and the value of a group, so that its message fits into a notification.
 	maxGroupBytes = 4096
 )

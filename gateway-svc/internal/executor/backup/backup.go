@@ -59,10 +59,10 @@ type Session interface {
 	IndexStatement(c *catalog.Collection, x *catalog.Index) string
 	// AuditRead records in the audit log that a collection is backed up, if it is audited.
 	AuditRead(ctx context.Context, id catalog.ID) error
-	// FrozenBefore returns the current catalog.Streaming.FrozenBefore of a streaming view. ResumeStreaming is
-	// like Apply, for a change that turns a materialized view into a streaming one.
+	// FrozenBefore returns the current catalog.Streaming.FrozenBefore of a streaming view. DefineTask is
+	// like Apply, for a change that creates a background task.
 	FrozenBefore(ctx context.Context, view *catalog.Collection) (*int64, error)
-	ResumeStreaming(ctx context.Context, change *catalog.Change) error
+	DefineTask(ctx context.Context, change *catalog.Change) error
 
 	// Describe sends the result's columns to the client, Send its rows, and Warn a warning.
 	Describe([]rpcclient.Column) error

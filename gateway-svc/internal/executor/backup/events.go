@@ -97,6 +97,8 @@ func (x *statement) restoreGroup(ctx context.Context, o *backup.Group) (err erro
 	if err != nil || x.session.Snapshot().GroupNamed(g.Source, g.Name) != nil {
 		return err
 	}
-	g.ID, g.Resets = 0, 0
+	if g.ID, g.Resets = 0, 0; g.Webhook != nil { // A copy of a database must not call the original's receivers.
+		g.Webhook.Paused = true
+	}
 	return x.session.PutGroup(ctx, &g)
 }

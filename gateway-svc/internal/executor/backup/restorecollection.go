@@ -30,19 +30,23 @@ func (x *statement) restoreCollection(ctx context.Context, o *backup.Object, rol
 		return x.completeCollection(ctx, c)
 	}
 	c.KeepPlacement()
-	c.OwnedBy, c.ForeignKeys, c.Policies, c.Triggers, c.Referenced, c.Closed = nil, nil, nil, nil, false, false
+	c.ForeignKeys, c.Policies, c.Triggers, c.Referenced, c.Closed = nil, nil, nil, false, false
+	if c.IsSequence() { // Its table is restored later, whereas the alert that owns a topic already exists.
+		c.OwnedBy = nil
+	}
+	apply := x.session.Apply
 	if c.Retention != nil { // An active policy would delete the restored rows of an old backup.
 		paused := *c.Retention
 		paused.Paused, c.Retention = true, &paused
 	}
 	if c.IsAlert() { // It would evaluate a partly restored table.
-		c.View = c.View.WithAlert(func(a *catalog.Alert) { a.Paused = true })
+		c.View, apply = c.View.WithAlert(func(a *catalog.Alert) { a.Paused = true }), x.session.DefineTask
 	}
 	if c.IsStreamingView() { // See resumeStreaming.
 		c.View = withStreaming(c.View, nil)
 	}
 	c.Indexes = slices.DeleteFunc(c.Indexes, isBuiltLast)
-	err = x.session.Apply(ctx, &catalog.Change{CreateCollection: &catalog.CreateCollection{Collection: *c, IfNotExists: true}})
+	err = apply(ctx, &catalog.Change{CreateCollection: &catalog.CreateCollection{Collection: *c, IfNotExists: true}})
 	if err != nil || o.Position == nil {
 		return err
 	}
@@ -183,9 +187,10 @@ func (x *statement) restoreTriggers(ctx context.Context, c *catalog.Collection) 
 		return err
 	}
 	var actions []catalog.Action
+	apply := x.session.Apply
 	for _, t := range c.Triggers {
 		if t.Async != nil { // Like all background work, it waits until an operator has checked the restore.
-			t.Mode = catalog.FiresNever
+			t.Mode, apply = catalog.FiresNever, x.session.DefineTask
 		}
 		if t.ID = 0; now.TriggerNamed(t.Name) == nil {
 			actions = append(actions, catalog.Action{PutTrigger: &t})
@@ -194,5 +199,5 @@ func (x *statement) restoreTriggers(ctx context.Context, c *catalog.Collection) 
 	if actions == nil {
 		return nil
 	}
-	return x.session.Apply(ctx, &catalog.Change{AlterCollection: &catalog.AlterCollection{ID: now.ID, Actions: actions}})
+	return apply(ctx, &catalog.Change{AlterCollection: &catalog.AlterCollection{ID: now.ID, Actions: actions}})
 }

@@ -36,5 +36,5 @@ func (x *statement) resumeStreaming(ctx context.Context, saved, restored *catalo
 		streaming = streamview.Restored(streaming, x.session.Snapshot().Collection(tables[0]), clock.Now())
 	}
 	set := catalog.Action{SetView: &catalog.SetView{View: withStreaming(restored.View, streaming)}}
-	return x.session.ResumeStreaming(ctx, &catalog.Change{AlterCollection: &catalog.AlterCollection{ID: restored.ID, Actions: []catalog.Action{set}}})
+	return x.session.DefineTask(ctx, &catalog.Change{AlterCollection: &catalog.AlterCollection{ID: restored.ID, Actions: []catalog.Action{set}}})
 }

@@ -17,15 +17,17 @@ type CreateGroup struct {
 	Options     []Option
 }
 
-// AlterGroup is ALTER CONSUMER GROUP name ON source, followed by one of RESET, OWNER TO and SET (...).
+// AlterGroup is ALTER CONSUMER GROUP name ON source, followed by one of RESET, OWNER TO, SET (...), PAUSE
+// and RESUME.
 type AlterGroup struct {
 	At
 	Group GroupName
 	// Reset is "earliest", "latest" or "snapshot", or "positions" for RESET TO 'position'.
-	Reset    string
-	Position string
-	Owner    string
-	Options  []Option
+	Reset         string
+	Position      string
+	Owner         string
+	Options       []Option
+	Pause, Resume bool
 }
 
 // DropGroup is DROP CONSUMER GROUP name ON source.
