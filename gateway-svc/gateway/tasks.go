@@ -7,6 +7,7 @@ import (
 	"nodedb.internal/gateway-svc/internal/event/webhook"
 	"nodedb.internal/gateway-svc/internal/executor"
 	"nodedb.internal/gateway-svc/internal/feed"
+	"nodedb.internal/gateway-svc/internal/feed/trim"
 	"nodedb.internal/gateway-svc/internal/group"
 	"nodedb.internal/gateway-svc/internal/retention"
 	"nodedb.internal/gateway-svc/internal/schedule"
@@ -34,7 +35,9 @@ func taskSources(d taskDeps) []event.Source {
 	views := streamview.New(streamview.Deps{Catalog: d.env.Catalog(), Feed: d.feeds, Runner: d.runner, Logger: d.env.Logger(), Metrics: d.env.Metrics()})
 	d.server.UseStreamingViews(views)
 	series := &retention.Enforcer{Router: d.coordinator.Router(), Registries: d.env.Registries(), Clock: clock.Now, Timestamp: d.coordinator.Timestamp, Release: views.ReleaseSlices}
+	logs := &trim.Trimmer{Feed: d.feeds, Catalog: d.env.Catalog(), Change: d.env.Directory().Membership().Change, Runner: d.runner}
 	return []event.Source{
+		logs.Source(),
 		series.Source(),
 		retention.TableSource(d.env.Catalog().Current),
 		schedule.Source(d.server.RunScript, d.env.Metrics()),

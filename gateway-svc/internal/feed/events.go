@@ -4,7 +4,6 @@ import (
 	"cmp"
 	"context"
 	"errors"
-	"time"
 
 	"nodedb.internal/gateway-svc/internal/physical"
 	"nodedb.internal/services/base/dberr"
@@ -132,8 +131,8 @@ func (r *eventRead) run(ctx context.Context) (*Events, error) {
 		err = r.findStart(ctx)
 	}
 	start, end := r.scanned, change.End(r.req.UpTo)
-	if ts := start.Timestamp(); err == nil && IsSnapshot(start) {
-		r.f.updateHold(ts, func(h *hold) { h.until = time.Now().Add(idleSnapshotHold) })
+	if err == nil && IsSnapshot(start) {
+		r.f.holdAfterRead(start.Timestamp())
 	}
 	for err == nil && r.scanned < end {
 		if err = r.readSegment(ctx); dberr.CodeOf(err) == dberr.SchemaChanged && IsSnapshot(r.scanned) {
@@ -146,7 +145,7 @@ func (r *eventRead) run(ctx context.Context) (*Events, error) {
 		return nil, err
 	}
 	if IsSnapshot(start) && !IsSnapshot(r.scanned) && r.req.Keep == nil { // With Keep, other partitions may still need it.
-		r.f.updateHold(start.Timestamp(), func(h *hold) { h.until = time.Time{} })
+		r.f.releaseAfterRead(start.Timestamp())
 	}
 	out := &Events{List: r.events, Next: max(start, change.End(r.scanned.Completed())), CaughtUp: err == nil, Logs: r.presenter.sel.Logs()}
 	if n := len(r.events); n > 0 {

@@ -55,6 +55,16 @@ func (f *Feed) updateHold(ts uint64, update func(*hold)) {
 	}
 }
 
+// holdAfterRead protects a snapshot that a reader has begun, and may continue later.
+func (f *Feed) holdAfterRead(ts uint64) {
+	f.updateHold(ts, func(h *hold) { h.until = time.Now().Add(idleSnapshotHold) })
+}
+
+// releaseAfterRead ends the protection of holdAfterRead.
+func (f *Feed) releaseAfterRead(ts uint64) {
+	f.updateHold(ts, func(h *hold) { h.until = time.Time{} })
+}
+
 // HoldSnapshot protects the rows at ts from garbage collection, and blocks until ctx ends. The protection
 // ends earlier when ts is six hours old.
 func (f *Feed) HoldSnapshot(ctx context.Context, ts uint64) {
