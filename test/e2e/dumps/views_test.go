@@ -34,3 +34,11 @@ func TestViews(t *testing.T) {
 		same(t, psql(t, to, look), want)
 	}
 }
+
+// A streaming view is dumped as an ordinary materialized view, and its internal tables are left out.
+func TestStreamingViews(t *testing.T) {
+	theirs, ours := peer.StartPostgres(t, "fsync=off").DSN(), nodedb(t)
+	psql(t, ours, `CREATE TABLE t (n int); INSERT INTO t VALUES (1), (2); CREATE MATERIALIZED VIEW total STREAMING AS SELECT sum(n) FROM t;`)
+	same(t, copyDatabase(t, ours, theirs, plain), "")
+	same(t, psql(t, theirs, `TABLE total; SELECT relname, relkind FROM pg_class WHERE oid >= 16384 AND relkind IN ('r', 'm') ORDER BY 1;`), "3\nt|r\ntotal|m\n")
+}
