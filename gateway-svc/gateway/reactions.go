@@ -14,7 +14,7 @@ func reactionSources(d taskDeps) []event.Source {
 	metrics := d.env.Metrics()
 	letters := deadletter.NewCounter(metrics)
 	return []event.Source{
-		alert.Source(metrics),
+		alert.Source(d.env.Registries(), metrics),
 		webhook.Source(webhook.Deps{
 			Allowed: d.webhookAllow, Feed: d.feeds, Clock: clock.Now, Metrics: metrics, DeadLetters: letters.WithLabelValues(webhook.Kind),
 		}),

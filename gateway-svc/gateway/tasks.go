@@ -32,7 +32,9 @@ type taskDeps struct {
 
 // taskSources lists the features that have background tasks.
 func taskSources(d taskDeps) []event.Source {
-	views := streamview.New(streamview.Deps{Catalog: d.env.Catalog(), Feed: d.feeds, Runner: d.runner, Logger: d.env.Logger(), Metrics: d.env.Metrics()})
+	views := streamview.New(streamview.Deps{
+		Catalog: d.env.Catalog(), Registries: d.env.Registries(), Feed: d.feeds, Runner: d.runner, Logger: d.env.Logger(), Metrics: d.env.Metrics(),
+	})
 	d.server.UseStreamingViews(views)
 	series := &retention.Enforcer{Router: d.coordinator.Router(), Registries: d.env.Registries(), Clock: clock.Now, Timestamp: d.coordinator.Timestamp, Release: views.ReleaseSlices}
 	logs := &trim.Trimmer{Feed: d.feeds, Catalog: d.env.Catalog(), Change: d.env.Directory().Membership().Change, Runner: d.runner}
@@ -40,9 +42,9 @@ func taskSources(d taskDeps) []event.Source {
 		logs.Source(),
 		series.Source(),
 		retention.TableSource(d.env.Catalog().Current),
-		schedule.Source(d.server.RunScript, d.env.Metrics()),
+		schedule.Source(d.env.Registries(), d.server.RunScript, d.env.Metrics()),
 		views.Source(),
-		group.Tasks{Query: d.runner.Query, HoldSnapshot: d.feeds.HoldSnapshot}.Source(),
+		group.Tasks{Registries: d.env.Registries(), Query: d.runner.Query, HoldSnapshot: d.feeds.HoldSnapshot}.Source(),
 	}
 }
 
@@ -60,6 +62,7 @@ func buildTasks(d taskDeps) {
 	d.runner.Register(taskSources(d)...)
 	d.runner.Register(reactionSources(d)...)
 	d.server.UseTasks(d.runner)
+	env.Repaired(d.runner.Relist)
 	env.Go(lifecycle.GatewayEnable, "background tasks", d.runner.Run)
 	env.Leave("background steps", d.runner.Leave)
 	if members := env.Liveness(); members != nil {

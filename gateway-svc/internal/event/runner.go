@@ -44,8 +44,9 @@ type Runner struct {
 	leaving   context.Context // ends when Leave is called
 	leave     context.CancelFunc
 
-	mu      sync.Mutex // guards workers
+	mu      sync.Mutex // guards workers and relist
 	workers map[Key]*worker
+	relist  context.CancelFunc // ends Run's wait for a newer catalog; nil before Run
 }
 
 // semaphore holds one element for each running step.
@@ -75,12 +76,26 @@ func (r *Runner) Register(sources ...Source) {
 func (r *Runner) Run(ctx context.Context) error {
 	var running sync.WaitGroup
 	defer running.Wait()
-	for snap := r.deps.Catalog.Current(); ; {
+	for ctx.Err() == nil {
+		wait, relist := context.WithCancel(ctx)
+		r.mu.Lock()
+		r.relist = relist
+		r.mu.Unlock()
+		snap := r.deps.Catalog.Current()
 		r.reconcileWorkers(ctx, snap.Committed(), &running)
-		var err error
-		if snap, err = r.deps.Catalog.Newer(ctx, snap.Version); err != nil {
-			return nil // ctx has ended
-		}
+		_, _ = r.deps.Catalog.Newer(wait, snap.Version) // It fails only when wait ends.
+		relist()
+	}
+	return nil
+}
+
+// Relist makes Run list the tasks again although the catalog has no new version. That is necessary
+// after the recovery check has repaired the catalog or a registry.
+func (r *Runner) Relist() {
+	r.mu.Lock()
+	defer r.mu.Unlock()
+	if r.relist != nil {
+		r.relist()
 	}
 }
 

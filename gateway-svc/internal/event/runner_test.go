@@ -92,6 +92,24 @@ func everyMinute(n int, step func(context.Context) error) (tasks []Task) {
 
 func succeed(context.Context) error { return nil }
 
+func TestRelistStartsATaskThatARepairHasRevealed(t *testing.T) {
+	synctest.Test(t, func(t *testing.T) {
+		c := newCluster("a")
+		r, _ := c.start(t, "a")
+		c.define()
+		c.mu.Lock()
+		c.tasks = everyMinute(1, succeed)
+		c.mu.Unlock()
+		if _, total := c.run(time.Hour); total != 0 {
+			t.Errorf("%d steps ran before the tasks were listed again", total)
+		}
+		r.Relist()
+		if _, total := c.run(0); total != 1 {
+			t.Errorf("%d steps ran after the tasks were listed again, want 1", total)
+		}
+	})
+}
+
 func TestTasksAreSharedAndMoveAwayFromADeadGateway(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
 		c := newCluster("a", "b", "c")

@@ -9,6 +9,7 @@ import (
 	"nodedb.internal/gateway-svc/internal/event"
 	"nodedb.internal/gateway-svc/internal/feed"
 	"nodedb.internal/gateway-svc/internal/physical"
+	"nodedb.internal/services/auth/security"
 	"nodedb.internal/services/base/dberr"
 	"nodedb.internal/services/schema/catalog"
 	"nodedb.internal/services/schema/change"
@@ -119,7 +120,8 @@ func writeStart(tx event.Tx, g *catalog.Group, why event.Reason) error {
 // Tasks connects the groups to the runner of background tasks, which writes and deletes their rows
 // together with their definitions.
 type Tasks struct {
-	Query Querier
+	Registries *security.Registries
+	Query      Querier
 	// HoldSnapshot protects the row versions at a timestamp until ctx ends.
 	HoldSnapshot func(ctx context.Context, ts uint64)
 }
@@ -127,7 +129,7 @@ type Tasks struct {
 // Source returns a task for each group. Only a group that starts with a snapshot has steps.
 func (t Tasks) Source() event.Source {
 	return event.Source{Kind: "consumer_group", Tables: []event.Table{OffsetTable}, Tasks: func(snap *catalog.Snapshot) (all []event.Task) {
-		for _, g := range catalog.Groups.All(snap) {
+		for _, g := range t.Registries.At(snap).Groups() {
 			task := event.Task{
 				ID: g.ID, Name: g.Name, Owner: g.Owner, Version: uint64(g.Version),
 				Init: func(tx event.Tx, _ *event.Cursor, why event.Reason) error { return writeStart(tx, g, why) },

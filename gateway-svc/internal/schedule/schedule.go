@@ -24,6 +24,7 @@ import (
 
 	"nodedb.internal/gateway-svc/internal/event"
 	"nodedb.internal/gateway-svc/internal/event/cron"
+	"nodedb.internal/services/auth/security"
 	"nodedb.internal/services/base/dberr"
 	"nodedb.internal/services/schema/catalog"
 	"nodedb.internal/services/sql/value/calendar"
@@ -41,11 +42,11 @@ const maxRuns = 8
 type RunScript func(ctx context.Context, role, searchPath, command string) (tag string, err error)
 
 // Source returns the background tasks that run the schedules. r may be nil.
-func Source(runScript RunScript, r prometheus.Registerer) event.Source {
+func Source(registries *security.Registries, runScript RunScript, r prometheus.Registerer) event.Source {
 	m := newMetrics(r)
 	return event.Source{Kind: Kind, MaxSteps: maxRuns, Tables: []event.Table{historyTable}, Tasks: func(snap *catalog.Snapshot) []event.Task {
 		var tasks []event.Task
-		for _, s := range snap.Schedules() {
+		for _, s := range registries.At(snap).Schedules() {
 			j := &job{Schedule: s, runScript: runScript, metrics: m}
 			tasks = append(tasks, event.Task{
 				ID: s.ID, Name: s.Name, Owner: s.Owner, Version: uint64(s.Version), Paused: s.Paused, Timeout: -1, Init: j.initCursor, Step: j.step,

@@ -13,6 +13,7 @@ import (
 
 	"nodedb.internal/gateway-svc/internal/event"
 	"nodedb.internal/gateway-svc/internal/feed"
+	"nodedb.internal/services/auth/security"
 	"nodedb.internal/services/base/backoff"
 	"nodedb.internal/services/base/dberr"
 	"nodedb.internal/services/base/tso"
@@ -31,11 +32,12 @@ const (
 
 // Deps are the dependencies of a Maintainer.
 type Deps struct {
-	Catalog *catalog.Follower
-	Feed    *feed.Feed
-	Runner  *event.Runner
-	Logger  *slog.Logger
-	Metrics prometheus.Registerer // may be nil
+	Catalog    *catalog.Follower
+	Registries *security.Registries
+	Feed       *feed.Feed
+	Runner     *event.Runner
+	Logger     *slog.Logger
+	Metrics    prometheus.Registerer // may be nil
 }
 
 // Maintainer keeps the streaming views of a cluster up to date.
@@ -67,10 +69,8 @@ func New(deps Deps) *Maintainer {
 // Source returns the background tasks that maintain the views.
 func (m *Maintainer) Source() event.Source {
 	return event.Source{Kind: Kind, Tables: []event.Table{entryTable}, Tasks: func(snap *catalog.Snapshot) (tasks []event.Task) {
-		for _, c := range snap.Collections() {
-			if c.IsStreamingView() {
-				tasks = append(tasks, m.taskOf(snap, c))
-			}
+		for _, c := range m.deps.Registries.At(snap).StreamingViews() {
+			tasks = append(tasks, m.taskOf(snap, c))
 		}
 		return tasks
 	}}

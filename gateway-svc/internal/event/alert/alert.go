@@ -22,6 +22,7 @@ import (
 	"github.com/prometheus/client_golang/prometheus"
 
 	"nodedb.internal/gateway-svc/internal/event"
+	"nodedb.internal/services/auth/security"
 	"nodedb.internal/services/base/dberr"
 	"nodedb.internal/services/schema/catalog"
 	"nodedb.internal/services/sql/expr"
@@ -53,7 +54,7 @@ type Message struct {
 }
 
 // Source returns the tasks that evaluate alerts.
-func Source(metrics prometheus.Registerer) event.Source {
+func Source(registries *security.Registries, metrics prometheus.Registerer) event.Source {
 	transitions := prometheus.NewCounterVec(prometheus.CounterOpts{
 		Name: "nodedb_events_alert_transitions_total", Help: "Groups of alerts that this gateway moved to a state: pending, firing or resolved.",
 	}, []string{"state"})
@@ -63,7 +64,7 @@ func Source(metrics prometheus.Registerer) event.Source {
 	metrics.MustRegister(transitions)
 	return event.Source{Kind: Kind, Tables: []event.Table{stateTable}, MaxSteps: 8, Tasks: func(snap *catalog.Snapshot) (tasks []event.Task) {
 		topics := snap.AlertTopics()
-		for _, c := range snap.Alerts() {
+		for _, c := range registries.At(snap).Alerts() {
 			e := &evaluator{alert: c, transitions: transitions}
 			if t := topics[c.ID]; t != nil {
 				e.topic = qualifiedName(t)
