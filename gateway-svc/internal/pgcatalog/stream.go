@@ -56,7 +56,9 @@ func (m *rowGenerator) streamTableRow(s *catalog.Stream, t *catalog.StreamTable)
 		row["columns"] = names
 	}
 	if t.Where != nil {
-		row["row_filter"] = deparse(m.objects(), c, t.Where, true)
+		table := *c
+		table.ID = t.Table // Without an ID, deparse would take the layout for a domain.
+		row["row_filter"] = deparse(m.objects(), &table, t.Where, true)
 	}
 	return row
 }

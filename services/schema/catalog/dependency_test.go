@@ -151,6 +151,17 @@ func TestDanglingDependencies(t *testing.T) {
 	}
 }
 
+func TestARemappedRecordStartsAgain(t *testing.T) {
+	saved := Streams.Put(&Stream{ID: FirstID, Start: 7, Tables: []StreamTable{{Table: FirstID + 1, Start: 8}}})
+	r, err := saved.Remap(func(d Dependency) (ID, error) { return d.On.ID, nil }, nil)
+	if err != nil || saved.AwaitsStart() || !r.AwaitsStart() {
+		t.Fatalf("got %+v, %v", r.Value, err)
+	}
+	if r, err = r.Started(20); err != nil || r.Value.(*Stream).Start != 20 || r.Value.(*Stream).Tables[0].Start != 20 {
+		t.Errorf("got %+v, %v", r.Value, err)
+	}
+}
+
 func TestRemapChangesOnlyACopy(t *testing.T) {
 	keep := func(*Expr) error { return nil }
 	for name, r := range samples {

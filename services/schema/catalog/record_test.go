@@ -37,8 +37,8 @@ var samples = map[string]Record{
 	"api_key":       APIKeys.Put(&APIKey{Name: "ci", Role: 16393, SCRAM: "s"}),
 	"denial":        Denials.Put(&Denial{Denied: Denied{APIKey: "ci"}, By: "nodedb"}),
 	"login_rules":   LoginRules.Put(&RuleList{Version: 1, Rules: []LoginRule{{Number: 1, Methods: ByKey}}}),
-	"change stream": Streams.Put(&Stream{ID: 16395, Name: "s", Tables: []StreamTable{{Table: 16384, Start: 7}}, Operations: AllEvents, Start: 7}),
-	"change log":    ChangeLogs.Put(&ChangeLog{ID: 16396, Table: 16384, Markers: []Marker{{At: 7, Kind: StartMarker, Collection: 16384}}, Layouts: []*Collection{descriptor(0, 0, "a")}}),
+	"change stream": Streams.Put(&Stream{ID: 16395, Name: "s", Tables: []StreamTable{{Table: 16384}}, Operations: AllEvents}),
+	"change log":    ChangeLogs.Put(&ChangeLog{ID: 16396, Table: 16384, Markers: []Marker{{Kind: StartMarker, Collection: 16384}}, Layouts: []*Collection{descriptor(0, 0, "a")}}),
 	"consumer":      Groups.Put(&Group{ID: 16397, Name: "g", Source: 16384, Partitions: 2, Start: StartAtEarliest}),
 	"unheard of":    {Kind: "unheard of", Key: "k", Value: json.RawMessage(`{"a":[1,2]}`)}, // a kind from a newer release
 }
