@@ -25,7 +25,7 @@ func (b *binder) planCreateRetentionPolicy(p *physical.Prepared, q *ast.CreateRe
 	switch {
 	case err != nil:
 		return err
-	case c.Retention == nil:
+	case c.Retention == nil, c.IsTopic() && c.Retention.Name == catalog.DefaultRetentionPolicy && q.Name != c.Retention.Name: // Every new topic has that one.
 		policy := &catalog.RetentionPolicy{Name: q.Name, DropAfter: seconds}
 		if policy.Column, err = b.retentionColumn(p, c, q.Column); err != nil {
 			return err
