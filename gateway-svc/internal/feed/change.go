@@ -119,7 +119,9 @@ func (c *Change) Row(image []value.Value, table *catalog.Collection, env *value.
 		if at := c.Layout.indexOf(col.ID); at < 0 {
 			v, err = missingValue(col)
 		} else if v = image[at]; !v.IsNull() && c.Layout.types[at].Bare() != col.Type.Bare() {
-			v, err = value.Parse(col.Type, value.TextOf(v, env), env)
+			if v, err = value.Parse(col.Type, value.TextOf(v, env), env); err == nil {
+				v, err = value.ApplyTypmod(v, col.Type, false)
+			}
 		}
 		if err != nil {
 			return nil, err

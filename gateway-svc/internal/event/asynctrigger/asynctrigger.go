@@ -55,16 +55,20 @@ func Source(deps Deps) event.Source {
 			c := &consumer{Deps: &deps, id: t.ID, async: *t.Async, table: t.Table.Object().ID, log: t.Table.Log}
 			tasks = append(tasks, event.Task{
 				ID: t.ID, Name: t.Name + " on " + t.Table.Schema + "." + t.Table.Name, Owner: t.Table.Owner, Version: t.Async.Revision,
-				Definition: fmt.Sprint(c.async.Since, c.log), Paused: !t.Mode.Fires(false), Step: c.step,
-				// After RESTART the trigger is no longer lost. Otherwise its next step finds that it still is.
-				Init: func(_ event.Tx, cursor *event.Cursor, _ event.Reason) error {
-					cursor.State = event.Active
-					return nil
-				},
+				Definition: fmt.Sprint(c.async.Since, c.log), Paused: !t.Mode.Fires(false), Init: initCursor, Step: c.step,
 			})
 		}
 		return tasks
 	}}
+}
+
+// initCursor lets an altered trigger try again. After RESTART it is no longer lost, and otherwise its next
+// step finds that it still is.
+func initCursor(_ event.Tx, c *event.Cursor, why event.Reason) error {
+	if c.State = event.Active; why == event.Restored {
+		c.State, c.Error = event.Paused, "the trigger was restored from a backup, without the changes that it had yet to process"
+	}
+	return nil
 }
 
 // consumer runs the steps of one trigger.
