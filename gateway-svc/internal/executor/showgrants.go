@@ -34,7 +34,7 @@ func (x *execution) showGrants(t *table, role string) error {
 	}
 	for _, thing := range grant.Securables(snap) {
 		kind, name := string(thing.Kind), cmp.Or(thing.Name, x.view.Database())
-		if catalog.IsTemp(cmp.Or(thing.Schema, name)) && thing.Schema != x.view.tempName() {
+		if schema := cmp.Or(thing.Schema, name); schema == catalog.EventSchema || catalog.IsTemp(schema) && thing.Schema != x.view.tempName() {
 			continue
 		}
 		for _, part := range thing.Parts() {

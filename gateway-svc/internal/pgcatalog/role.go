@@ -191,6 +191,9 @@ func roleDependencies(m *rowGenerator) error {
 		}
 	}
 	for _, t := range grant.Securables(snap) {
+		if t.Schema == catalog.EventSchema || t.Kind == catalog.SchemaObject && t.Name == catalog.EventSchema {
+			continue
+		}
 		class, oid, owner := classesOfKinds[t.Kind], t.ID, snap.OwnerID(t.Owner)
 		if class == "" { // PostgreSQL has no system catalog for change streams.
 			continue

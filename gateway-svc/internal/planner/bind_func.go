@@ -169,7 +169,6 @@ func (b *binder) plainCall(s *scope, e *ast.Func, args []expr.Expr, types []valu
 		return b.buildCall(&res, args, e.Pos())
 	}
 	b.callsOnce = b.callsOnce || res.Func.Once
-	b.callsCron = b.callsCron || isExtensionFunction(res.Func, []string{catalog.CronExtension})
 	if last := len(args) - 1; res.Spread && args[last].Type().Kind != value.Array {
 		return nil, b.errorf(startOffset(e.Args[last]), dberr.DatatypeMismatch, "VARIADIC argument must be an array")
 	}

@@ -61,8 +61,6 @@ type binder struct {
 	env *value.Env
 	// showsKept becomes Prepared.ReadsSessionObjects.
 	showsKept bool
-	// callsCron is set if the statement calls a function of pg_cron, which runs DDL inside it.
-	callsCron bool
 	// callsOnce becomes Prepared.Once.
 	callsOnce bool
 	routines  routineCalls

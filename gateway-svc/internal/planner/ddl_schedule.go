@@ -12,6 +12,8 @@ import (
 	"nodedb.internal/services/base/clock"
 	"nodedb.internal/services/base/dberr"
 	"nodedb.internal/services/schema/catalog"
+	"nodedb.internal/services/schema/plan"
+	"nodedb.internal/services/sql/expr"
 	"nodedb.internal/services/sql/value/calendar"
 )
 
@@ -225,4 +227,11 @@ func (b *binder) cronTable(schema, name string) physical.VirtualTable {
 		return nil
 	}
 	return b.Virtual.VirtualTable(catalog.CronExtension, name)
+}
+
+// callsCron reports whether the statement calls a function of pg_cron, which runs DDL inside it.
+func (b *binder) callsCron() bool {
+	return b.callsOnce && slices.ContainsFunc(b.needs, func(n plan.RequiredPrivilege) bool {
+		return isExtensionFunction(expr.Lookup(expr.FuncID(n.Function)), []string{catalog.CronExtension})
+	})
 }

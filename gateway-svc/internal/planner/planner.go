@@ -125,7 +125,7 @@ func (b *binder) finishPlan(p *physical.Prepared) (*physical.Prepared, error) {
 	p.Once, p.Security = b.callsOnce, b.security
 	p.Shape.Nests, p.Cascades = p.Shape.Nests || b.firesTriggers || b.groupQuery != nil, b.cascades
 	if p.Root != nil {
-		p.Shape.Calls, p.Shape.Nests = p.Shape.Calls || b.callsRoutine(), p.Shape.Nests || b.callsVolatile() || b.callsCron
+		p.Shape.Calls, p.Shape.Nests = p.Shape.Calls || b.callsRoutine(), p.Shape.Nests || b.callsVolatile() || b.callsCron()
 	}
 	if err := b.completeRoutineDrops(p); err != nil {
 		return nil, err

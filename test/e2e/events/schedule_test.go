@@ -81,6 +81,9 @@ func TestEventSchemaIsReserved(t *testing.T) {
 	c.want(`SELECT (SELECT count(*) FROM pg_namespace WHERE nspname = 'nodedb_events'), (SELECT count(*) FROM pg_class WHERE relname LIKE 'cursors%'),
 		(SELECT count(*) FROM information_schema.tables WHERE table_schema = 'nodedb_events')`, "0 0 0")
 	c.want("SHOW SCHEMAS", "public")
+	if grants := c.ask("SHOW GRANTS"); strings.Contains(grants, "nodedb_events") {
+		t.Errorf("SHOW GRANTS lists the schema: %s", grants)
+	}
 
 	// The server's own statements ignore the objects of the session that causes them.
 	c.do(`CREATE TEMP TABLE text (id int); SET search_path = public, pg_catalog`)
@@ -182,6 +185,9 @@ func TestPgCron(t *testing.T) {
 	} {
 		m.want(tt[0], tt[1])
 	}
+	c.do("CREATE FUNCTION inlined() RETURNS bigint LANGUAGE sql AS $$SELECT cron.schedule('inlined', '@yearly', 'SELECT 1')$$")
+	c.want("SELECT inlined() > 0", "t")
+	c.want("SELECT cron.unschedule('inlined')", "t")
 	own := c.ask("SELECT cron.schedule('poll', '@yearly', 'SELECT 2')")
 	m.want("SELECT cron.unschedule("+own+")", "42501")
 	m.want("SELECT count(*) FROM cron.job", "1")
