@@ -126,13 +126,16 @@ func TestStreamingViewsEqualTheirQueriesBesideKillsPausesAndSplits(t *testing.T)
 
 	gateways := c.Of(Gateway)
 	for i := range length.Of(1, 1, 10) {
-		c.Split()
-		l.awaitProgress()
-		for _, p := range []*Process{gateways[i%2], c.ShardLeader()} {
+		killed := []*Process{gateways[i%2], c.ShardLeader()}
+		for _, p := range killed {
 			p.Kill()
-			l.awaitProgress()
+		}
+		l.awaitProgress()
+		for _, p := range killed {
 			p.Start()
 		}
+		c.Split()
+		l.awaitProgress()
 		gateways[1-i%2].Pause()
 		l.awaitProgress()
 		gateways[1-i%2].Resume()

@@ -158,7 +158,7 @@ func (q *streamingQuery) findScans(slot *logical.Rel) error {
 	case *logical.SetFunc:
 		return notStreamable("a set-returning function")
 	}
-	return notStreamable("a FROM item that is not a table")
+	return notStreamable("a subquery, function or system catalog in FROM")
 }
 
 // joinKeys returns the operands of the equalities between the two tables, in the order of q.scans.
