@@ -210,16 +210,17 @@ func viewsPauseUnderPolicies(c *client) {
 	reader.want("REFRESH MATERIALIZED VIEW v", "42501")
 	reader.want(viewStatus("v", "state"), "")
 
-	owner.do("CREATE POLICY low ON t USING (id < 2); ALTER TABLE t ENABLE ROW LEVEL SECURITY, FORCE ROW LEVEL SECURITY")
+	c.do(`CREATE POLICY low ON t USING (id < 2); ALTER TABLE t ENABLE ROW LEVEL SECURITY, FORCE ROW LEVEL SECURITY;
+		INSERT INTO t VALUES (2, 'hidden')`)
 	owner.want("CREATE MATERIALIZED VIEW w STREAMING AS TABLE t", "42501")
-	c.do("INSERT INTO t VALUES (2, 'hidden')")
 	owner.want("REFRESH MATERIALIZED VIEW v", "42501")
 	c.want("REFRESH MATERIALIZED VIEW v", "42501") // A superuser's REFRESH also runs as the owner.
 	owner.await(viewStatus("v", "state, error"), `failing query would be affected by row-level security policy for table "t"`)
 	reader.want("TABLE v", "1 old")
 	after("ALTER TABLE t NO FORCE ROW LEVEL SECURITY")
 
-	owner.do("REVOKE SELECT ON t FROM view_owner; INSERT INTO t VALUES (3, 'unread')")
+	owner.do("REVOKE SELECT ON t FROM view_owner")
+	owner.do("INSERT INTO t VALUES (3, 'unread')")
 	owner.want("REFRESH MATERIALIZED VIEW v", "42501")
 	reader.want("SELECT count(*) FROM v", "2")
 	owner.do("GRANT SELECT ON t TO view_owner")
