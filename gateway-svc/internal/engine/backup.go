@@ -61,6 +61,8 @@ type Logs interface {
 	Earliest(ctx context.Context, log catalog.ID) (change.Position, error)
 	// Read returns the next records after a position and up to a timestamp. It returns none only at the end.
 	Read(ctx context.Context, log catalog.ID, after change.Position, upTo uint64) ([]*change.Record, error)
+	// AwaitWrites returns when the records of all finished writes are in the log.
+	AwaitWrites(ctx context.Context, log catalog.ID) error
 	// Trim removes the records up to a timestamp.
 	Trim(ctx context.Context, log catalog.ID, upTo uint64) error
 }

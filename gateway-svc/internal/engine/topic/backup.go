@@ -3,6 +3,10 @@ package topic
 import (
 	"context"
 	"encoding/binary"
+	"maps"
+	"slices"
+
+	"golang.org/x/sync/errgroup"
 
 	"nodedb.internal/gateway-svc/internal/engine"
 	"nodedb.internal/gateway-svc/internal/physical"
@@ -93,10 +97,20 @@ func (Engine) Restore(ctx context.Context, r *engine.Restore) error {
 		}
 		ops[vshard].Messages = append(ops[vshard].Messages, m)
 	}
+	return store(ctx, r, slices.Collect(maps.Values(ops))...)
+}
+
+// store executes writes and waits until their messages are in the log. Readers and trims wait only for commits up
+// to the timestamp that they ask for, so they could miss a recent write of old messages.
+func store(ctx context.Context, r *engine.Restore, ops ...*plan.Publish) error {
+	var writes errgroup.Group
 	for _, op := range ops {
-		r.Write(op)
+		writes.Go(func() error { return r.WriteNow(op) })
 	}
-	return nil
+	if err := writes.Wait(); err != nil {
+		return err
+	}
+	return r.Logs.AwaitWrites(ctx, r.Coll.ID)
 }
 
 // restoredVShard spreads the messages over a few vshards, which keeps the number of requests small.
@@ -109,7 +123,7 @@ func restoredVShard(ts uint64) uint16 {
 // that it has trimmed, so one is stored for it to trim.
 func restoreTrim(ctx context.Context, r *engine.Restore, ts uint64) error {
 	placeholder := plan.Message{ID: make([]byte, idBytes), At: ts, Tuple: value.AppendTuple(nil, nil, nil)}
-	if err := r.WriteNow(&plan.Publish{Table: physical.TableOf(r.Coll), Messages: []plan.Message{placeholder}}); err != nil {
+	if err := store(ctx, r, &plan.Publish{Table: physical.TableOf(r.Coll), Messages: []plan.Message{placeholder}}); err != nil {
 		return err
 	}
 	return r.Logs.Trim(ctx, r.Coll.ID, ts)

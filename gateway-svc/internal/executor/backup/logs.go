@@ -4,28 +4,21 @@ import (
 	"context"
 
 	"nodedb.internal/gateway-svc/internal/feed"
-	"nodedb.internal/gateway-svc/internal/router"
-	"nodedb.internal/services/rpc/wire"
 	"nodedb.internal/services/schema/catalog"
 	"nodedb.internal/services/schema/change"
-	"nodedb.internal/services/schema/plan"
 )
 
 // feedLogs implements engine.Logs.
-type feedLogs struct{ *statement }
+type feedLogs struct{ *feed.Feed }
 
-func (l feedLogs) Earliest(ctx context.Context, log catalog.ID) (change.Position, error) {
-	return l.Feed.Earliest(ctx, log)
-}
-
-func (l feedLogs) Trim(ctx context.Context, log catalog.ID, upTo uint64) error {
-	for _, shard := range l.Catalog.Current().Shards() {
-		part := &router.Part{Shard: shard, VShard: shard.First, Op: &plan.TrimChanges{Log: log, UpTo: upTo}}
-		if _, err := l.Coordinator.Router().Send(ctx, part, &wire.ExecuteRequest{By: l.session.Principal()}, nil); err != nil {
-			return err
-		}
+// AwaitWrites reads the present end of the log, which each shard serves only when it has applied all
+// earlier commits.
+func (l feedLogs) AwaitWrites(ctx context.Context, log catalog.ID) error {
+	now, err := l.Now(ctx)
+	if err == nil {
+		_, err = l.Read(ctx, log, change.End(now-1), now)
 	}
-	return nil
+	return err
 }
 
 func (l feedLogs) Read(ctx context.Context, log catalog.ID, after change.Position, upTo uint64) ([]*change.Record, error) {

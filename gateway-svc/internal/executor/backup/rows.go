@@ -57,7 +57,7 @@ func (x *statement) backupRows(ctx context.Context) error {
 	} else {
 		err = engines.Of(c).BackUp(ctx, &engine.Backup{
 			Coll: c, Columns: p.Columns, After: p.After, Remote: remote, Expr: x.session.ExprContext(ctx), Send: x.session.Send,
-			Time: p.Time, Logs: feedLogs{x},
+			Time: p.Time, Logs: feedLogs{x.Feed},
 		})
 	}
 	if err = remote.Finish(ctx, 0, err); dberr.CodeOf(err) == dberr.SchemaChanged && p.Columns == nil {
@@ -116,7 +116,7 @@ func (x *statement) restoreRows(ctx context.Context) error {
 		return remote.Finish(ctx, n, err)
 	}
 	err := engines.Of(c).Restore(ctx, &engine.Restore{
-		Coll: c, Rows: []byte(x.params[1].Str()), Snapshot: snap, Now: nowMicros(), WriteNow: write, Logs: feedLogs{x},
+		Coll: c, Rows: []byte(x.params[1].Str()), Snapshot: snap, Now: nowMicros(), WriteNow: write, Logs: feedLogs{x.Feed},
 		Write: func(op plan.Op) { writes.Go(func() error { return write(op) }) },
 		RunCommands: func(ctx context.Context, op *plan.KeyspaceRun) ([]byte, error) {
 			return x.RunCommands(ctx, by.User, op)
