@@ -71,8 +71,8 @@ const matrixObjects = `
 	CREATE TRIGGER later AFTER UPDATE ON watched FOR EACH ROW WITH (execution = async) EXECUTE FUNCTION suppress_redundant_updates_trigger();
 	CREATE VIEW shown AS SELECT id FROM t;
 	CREATE MATERIALIZED VIEW kept AS SELECT id FROM t;
-	CREATE TABLE watched (id int PRIMARY KEY);
-	CREATE CHANGE STREAM watcher ON watched;
+	CREATE TABLE captured (id int PRIMARY KEY);
+	CREATE CHANGE STREAM watcher ON captured;
 	GRANT ALL ON CHANGE STREAM watcher TO m_granted, m_policy, m_denied;
 	GRANT ALL ON ALL TABLES IN SCHEMA m TO m_granted, m_policy, m_denied;
 	GRANT ALL ON s TO m_granted, m_policy, m_denied;`
@@ -200,10 +200,10 @@ var statements = map[string]map[string]privilegeLevel{
 	"AlterRetentionPolicy":  {"ALTER RETENTION POLICY retention ON m.expiring PAUSE": owner},
 	"DropRetentionPolicy":   {"DROP RETENTION POLICY retention ON m.expiring": owner},
 
-	"CreateStream": {"CREATE CHANGE STREAM m.made ON m.watched": owner, "SHOW CHANGE STREAMS": anybody, "ALTER TABLE m.watched SET (changes = on)": owner},
+	"CreateStream": {"CREATE CHANGE STREAM m.made ON m.captured": owner, "SHOW CHANGE STREAMS": anybody, "ALTER TABLE m.captured SET (changes = on)": owner},
 	"AlterStream": {
 		"ALTER CHANGE STREAM m.watcher SET (retention = '1h')": owner, "ALTER CHANGE STREAM m.watcher OWNER TO nodedb": superuser,
-		"COMMENT ON CHANGE STREAM m.watcher IS 'mine'": owner, "DROP CHANGE STREAM m.watcher": owner, "TRUNCATE m.watched": granted,
+		"COMMENT ON CHANGE STREAM m.watcher IS 'mine'": owner, "DROP CHANGE STREAM m.watcher": owner, "TRUNCATE m.captured": granted,
 	},
 
 	"CreateGroup":   {"CREATE CONSUMER GROUP made ON m.jobs": granted, "CREATE TOPIC m.made": owner, "PUBLISH TO m.jobs 'open'": granted, "SELECT * FROM TOPIC m.jobs": granted},
