@@ -34,12 +34,12 @@ type statementChanges struct{ x *execution }
 func (s statementChanges) SetProgress(p *wire.Progress) { s.x.res.Progress = p }
 
 // OpenChanges implements physical.ChangeReader.
-func (s statementChanges) OpenChanges(n *physical.ChangeRead, args []value.Value) (_ exec.Operator, err error) {
+func (s statementChanges) OpenChanges(n *physical.ChangeRead, args []value.Value, memory *exec.Budget) (_ exec.Operator, err error) {
 	x := s.x
 	if err := x.requireRole(); err != nil {
 		return nil, err
 	}
-	r := &eventRows{x: x, types: n.Out, left: math.MaxInt64, progress: args[physical.ProgressArg].IsTrue()}
+	r := &eventRows{x: x, types: n.Out, memory: memory, left: math.MaxInt64, progress: args[physical.ProgressArg].IsTrue()}
 	r.req.Strict = true
 	if r.wait, err = changeWait(args[physical.WaitArg]); err != nil {
 		return nil, err
@@ -106,6 +106,7 @@ type eventRows struct {
 	x        *execution
 	selector *changeSelector
 	types    []value.Type
+	memory   *exec.Budget
 	req      feed.EventRequest
 	// startAt, unless it is nil, makes the first position from the first timestamp.
 	startAt  func(ts uint64) change.Position
@@ -114,13 +115,15 @@ type eventRows struct {
 	progress bool // a last row reports the position
 
 	pending  []feed.Event // read, but not returned yet
+	charged  int          // the bytes of the last batch
 	finished bool         // nothing follows pending
 }
 
 // Next implements exec.Operator.
 func (r *eventRows) Next(ctx context.Context, b *value.Batch) error {
 	for len(r.pending) == 0 {
-		if r.finished {
+		_ = r.memory.Use(-r.charged, "") // Releasing memory cannot fail.
+		if r.pending, r.charged = nil, 0; r.finished {
 			b.Truncate(0)
 			return io.EOF
 		}
@@ -147,6 +150,10 @@ func (r *eventRows) read(ctx context.Context) error {
 		events, err = r.awaitBatch(ctx, events)
 	}
 	if err != nil {
+		return err
+	}
+	r.charged = events.Bytes
+	if err := r.memory.Use(r.charged, "read of changes"); err != nil {
 		return err
 	}
 	r.pending, r.left, r.wait = events.List, r.left-int64(len(events.List)), 0

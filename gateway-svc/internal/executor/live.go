@@ -47,7 +47,8 @@ func (x *execution) runLive(ctx context.Context, s *ast.LiveSelect) error {
 	case x.block != nil:
 		return dberr.New(dberr.ActiveTransaction, "LIVE SELECT cannot run inside a transaction block")
 	}
-	r := &eventRows{x: x, left: math.MaxInt64, req: feed.EventRequest{Strict: true}}
+	r := &eventRows{x: x, memory: x.g.deps.Memory.Budget(x.view.memorySetting("work_mem")), left: math.MaxInt64, req: feed.EventRequest{Strict: true}}
+	defer r.memory.Close()
 	if live.Limit > 0 {
 		r.left = int64(live.Limit)
 	}

@@ -44,6 +44,8 @@ type EventRequest struct {
 // Events is the result of ReadEvents.
 type Events struct {
 	List []Event
+	// Bytes is the approximate memory that List uses.
+	Bytes int
 	// Next is the position to continue from. It is the position of an event or a bare timestamp, so it
 	// does not reveal the key of a hidden row.
 	Next change.Position
@@ -141,13 +143,14 @@ func (r *eventRead) run(ctx context.Context) (*Events, error) {
 			}
 		}
 	}
+	finished := !IsSnapshot(r.scanned) && r.req.Keep == nil // With Keep, other partitions may still need the snapshot.
+	if IsSnapshot(start) && (finished || dberr.CodeOf(err) == dberr.SnapshotTooOld) {
+		r.f.releaseAfterRead(start.Timestamp())
+	}
 	if err != nil && !errors.Is(err, errBatchFull) {
 		return nil, err
 	}
-	if IsSnapshot(start) && !IsSnapshot(r.scanned) && r.req.Keep == nil { // With Keep, other partitions may still need it.
-		r.f.releaseAfterRead(start.Timestamp())
-	}
-	out := &Events{List: r.events, Next: max(start, change.End(r.scanned.Completed())), CaughtUp: err == nil, Logs: r.presenter.sel.Logs()}
+	out := &Events{List: r.events, Bytes: r.size, Next: max(start, change.End(r.scanned.Completed())), CaughtUp: err == nil, Logs: r.presenter.sel.Logs()}
 	if n := len(r.events); n > 0 {
 		out.Next = max(out.Next, r.events[n-1].Position)
 	}

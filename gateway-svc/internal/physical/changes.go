@@ -62,8 +62,9 @@ type ChangeRead struct {
 // ChangeReader reads changes for the session of an Execution. A read can wait for a long time, so it does
 // not use the statement's catalog snapshot, and checks the privileges for every batch.
 type ChangeReader interface {
-	// OpenChanges returns the rows of a ChangeRead with these arguments.
-	OpenChanges(n *ChangeRead, args []value.Value) (exec.Operator, error)
+	// OpenChanges returns the rows of a ChangeRead with these arguments. It charges the events that it
+	// has read but not returned to memory.
+	OpenChanges(n *ChangeRead, args []value.Value, memory *exec.Budget) (exec.Operator, error)
 	// SetProgress sets the Progress of the statement's result.
 	SetProgress(*wire.Progress)
 }
@@ -84,7 +85,7 @@ func (n *ChangeRead) Open(_ context.Context, x *Execution) (exec.Operator, error
 		}
 		args[i] = v.Clone()
 	}
-	return x.Changes.OpenChanges(n, args)
+	return x.Changes.OpenChanges(n, args, x.Memory)
 }
 
 // Explain describes the node.

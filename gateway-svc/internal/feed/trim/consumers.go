@@ -6,6 +6,8 @@ import (
 	"slices"
 
 	"nodedb.internal/gateway-svc/internal/event"
+	"nodedb.internal/gateway-svc/internal/event/asynctrigger"
+	"nodedb.internal/gateway-svc/internal/streamview"
 	"nodedb.internal/services/schema/catalog"
 	"nodedb.internal/services/schema/change"
 	"nodedb.internal/services/sql/value"
@@ -64,12 +66,12 @@ func tasksReading(snap *catalog.Snapshot, table *catalog.Collection) map[event.K
 	tasks := map[event.Key]uint64{}
 	for i := range table.Triggers {
 		if trigger := &table.Triggers[i]; trigger.Async != nil {
-			tasks[event.Key{Kind: "trigger", ID: trigger.ID}] = trigger.Async.Since
+			tasks[event.Key{Kind: asynctrigger.Kind, ID: trigger.ID}] = trigger.Async.Since
 		}
 	}
 	for _, c := range snap.Collections() {
 		if c.IsStreamingView() && slices.Contains(c.View.Tables(), table.ID) {
-			tasks[event.Key{Kind: "view", ID: c.ID}] = 0
+			tasks[event.Key{Kind: streamview.Kind, ID: c.ID}] = 0
 		}
 	}
 	return tasks
