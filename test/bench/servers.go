@@ -127,8 +127,9 @@ func startNodeDB(dir string, more ...string) (*server, error) {
 	return nil, fmt.Errorf("nodedb did not become ready")
 }
 
-// startPostgres creates and starts a PostgreSQL with default settings, which are durable.
-func startPostgres(dir string) (*server, error) {
+// startPostgres creates and starts a PostgreSQL with default settings, which are durable. more is
+// added to its command line.
+func startPostgres(dir string, more ...string) (*server, error) {
 	initdb, err := pgProgram("initdb")
 	if err != nil {
 		return nil, err
@@ -155,6 +156,7 @@ func startPostgres(dir string) (*server, error) {
 	}
 	cmd = exec.Command(postgres, "-D", filepath.Join(dir, "data"), "-p", port, "-k", dir,
 		"-c", "listen_addresses=127.0.0.1", "-c", "max_connections=200")
+	cmd.Args = append(cmd.Args, more...)
 	cmd.SysProcAttr = as
 	if err := cmd.Start(); err != nil {
 		return nil, err
