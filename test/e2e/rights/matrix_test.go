@@ -109,9 +109,11 @@ var statements = map[string]map[string]privilegeLevel{
 		"TABLE m.s": granted, "SELECT nextval('m.' || 's')": granted, "SELECT setval('m.s', 1)": granted,
 		"WITH gone AS (DELETE FROM m.t RETURNING v) TABLE gone": granted, "SELECT * INTO m.made FROM m.t": owner,
 		"SELECT * FROM GRAPH_TABLE (m.g MATCH ANY ()->+(b) COLUMNS (b.v))": granted, "SELECT * FROM pagerank('m.g')": granted,
+		"SELECT * FROM CHANGES('m.watcher', snapshot => true)": granted,
 		"SELECT m.plus(1, 2)": granted, "SELECT * FROM m.all_of_t()": granted,
 		"TABLE m.ts": granted, "SELECT max(v) FROM m.ts": granted, "SELECT DISTINCT v FROM m.ts": granted, "TABLE nodedb_series_columns": anybody,
 	},
+	"LiveSelect": {"!LIVE SELECT count(*) FROM m.t GROUP BY v": nobody}, // test/e2e/events checks its privileges.
 	"Insert": {
 		"INSERT INTO m.t VALUES (3, 'open')": granted, "INSERT INTO m.t VALUES (3, 'other')": unlimited,
 		"INSERT INTO m.docs {id: '3', v: 'open'}": granted, "INSERT INTO m.kv VALUES ('3', 'open')": granted,
