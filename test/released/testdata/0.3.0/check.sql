@@ -12,3 +12,18 @@ select vertex, cost from shortest_path('railway', 1, 3, 'minutes') order by step
 select twice(), sum_of_squares(n) from countdown(3) n;
 select * from orders where twice(total) = 84;
 select try_order();
+select op, key, before->>'kg' as before, after->>'kg' as after from changes('parcel_changes');
+select key, payload from topic notices;
+begin;
+select payload from topic notices consumer group clerks;
+rollback;
+select source, name, state from nodedb_consumer_groups order by name;
+select name, receiver, signed, state from nodedb_webhooks;
+refresh materialized view parcel_weights;
+select * from parcel_weights order by city;
+refresh materialized view hourly_visits;
+select sum from hourly_visits;
+select id from parcel_log order by id;
+select name, schedule, time_zone, command, state from nodedb_schedules order by name;
+select collection_name, policy_name, column_name, paused from nodedb_retention_policies order by 1;
+select kind, name, state from nodedb_tasks where kind <> 'view' order by kind, name;

@@ -46,6 +46,7 @@ stop TERM
 start
 sql -c "update passages set body = 'a rewritten note about rivers', embedding = '[9, 9, 9]' where id = 7"
 sql -c "delete from passages where id = 8"
+sql -c "update parcels set kg = 6 where id = 3"
 stop KILL
 pack data killed
 start
@@ -53,10 +54,16 @@ answer killed
 
 "$nodedb" backup "$work/backups" --url "$url"
 pack backups backups
-answer backups
 
 stop TERM
 pack data stopped
 start
 answer stopped
+stop TERM
+
+# A restore has no change logs and pauses background tasks, so its answers differ.
+rm -rf "$work/data"
+start
+"$nodedb" restore "$work/backups" --url "$url"
+answer backups
 stop TERM

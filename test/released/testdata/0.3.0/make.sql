@@ -43,3 +43,39 @@ grant insert on orders to reader;
 grant select on property graph railway to reader;
 -- This function fires the trigger and then undoes its writes, so that check.sql can run repeatedly.
 create function try_order() returns text language plpgsql as $$ begin call add_order(2); raise exception '%', (select string_agg(id || ' ' || operation, ', ' order by id) from order_log); exception when raise_exception then return sqlerrm; end $$;
+
+-- The role reader owns one event object of each kind, so that it can see their states.
+grant create on database nodedb to reader;
+grant pg_use_webhooks to reader;
+create extension pg_cron;
+grant usage on schema cron to reader;
+set role reader;
+create table parcels (id int primary key, city text, kg int, at timestamptz default '2026-01-01 00:00+00');
+create table parcel_log (id int);
+create timeseries depot_visits (time timestamptz, door text tag, people int);
+create change stream parcel_changes on parcels with (retention = '100 years');
+create consumer group couriers on parcel_changes;
+create topic notices with (retention = '100 years');
+create consumer group clerks on notices;
+create function log_parcel() returns trigger language plpgsql as $$ begin insert into parcel_log values (new.id); return null; end $$;
+create trigger logged_later after insert on parcels for each row with (execution = async) execute function log_parcel();
+create materialized view parcel_weights streaming as select city, count(*), sum(kg) from parcels group by city;
+create materialized view hourly_visits streaming as select time_bucket('1 hour', time) as hour, sum(people) from depot_visits group by 1;
+create alert overloaded on parcels when sum(kg) > 1000 over '1 hour' using at group by city then notify depot;
+create retention policy keep on parcels (at) drop after '100 years';
+create schedule never cron '0 0 30 2 *' with (time_zone = 'Europe/Zurich') as delete from parcel_log;
+select cron.schedule('0 0 31 4 *', 'vacuum');
+-- This webhook never sends anything: its topic stays empty, and the server allows no destination.
+create topic unused;
+create consumer group hook on unused with (webhook_url = 'https://hooks.invalid/', webhook_secret = 'whsec_c2VjcmV0IG9mIHRoZSByZWxlYXNlZCBkYXRh');
+insert into parcels (id, city, kg) values (1, 'Basel', 3), (2, 'Bern', 4), (3, 'Basel', 5);
+insert into depot_visits values ('2026-01-01 07:10+00', 'front', 3), ('2026-01-01 07:40+00', 'back', 4);
+publish to notices key 'k' 'first';
+publish to notices key 'k' 'second';
+begin;
+select payload from topic notices consumer group clerks limit 1;
+commit offsets on notices consumer group clerks;
+commit;
+refresh materialized view parcel_weights;
+refresh materialized view hourly_visits;
+do $$ begin while (select count(*) from parcel_log) < 3 loop perform pg_sleep(0.1); end loop; end $$;
