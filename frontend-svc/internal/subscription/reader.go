@@ -27,6 +27,7 @@ const (
 	groupInterval = 2 * time.Second
 	// releaseWithin is how long after a read its leases certainly still belong to the reader.
 	releaseWithin = 20 * time.Second
+	closeTimeout  = 5 * time.Second
 )
 
 // Client is the session on whose behalf a Reader runs statements.
@@ -73,7 +74,7 @@ func (h *Hub) Open(c Client, source Source) (*Reader, error) {
 		return nil, dberr.New(dberr.ConfigurationLimitExceeded, "too many subscriptions on this frontend").
 			WithHint("The limit is %d. Connect to another frontend.", h.maxReaders)
 	}
-	source.Limit = cmp.Or(source.Limit, defaultLimit)
+	source.Limit, c.Session.Receipt = cmp.Or(source.Limit, defaultLimit), ""
 	return &Reader{hub: h, client: c, source: source, position: source.After, limit: source.Limit}, nil
 }
 
@@ -281,7 +282,7 @@ func (r *Reader) Close() {
 		return
 	}
 	// Errors are ignored here, because leases and sessions also end by themselves.
-	ctx, cancel := context.WithTimeout(context.Background(), time.Second)
+	ctx, cancel := context.WithTimeout(context.Background(), closeTimeout)
 	defer cancel()
 	for p := 0; r.partitions>>p != 0 && time.Since(r.readAt) < releaseWithin; p++ {
 		if r.partitions>>p&1 != 0 {

@@ -190,9 +190,7 @@ func (s *Set) Remove(id int) {
 		return
 	}
 	delete(s.running, id)
-	sub.cancel()
-	<-sub.exited
-	sub.reader.Close()
+	sub.stop()
 	s.mu.Lock()
 	defer s.mu.Unlock()
 	s.pending = slices.DeleteFunc(s.pending, func(d *Delivery) bool { return d.Subscription == id })
@@ -209,12 +207,19 @@ func (s *Set) Unlisten(channel string) {
 
 // Clear ends all subscriptions.
 func (s *Set) Clear() {
+	var stopping panics.WaitGroup // each may have to wait for a gateway
 	for _, sub := range s.running {
-		sub.cancel()
+		stopping.Go(sub.stop)
 	}
-	for id := range s.running {
-		s.Remove(id)
-	}
+	stopping.Wait()
+	clear(s.running)
+	s.pending = nil // no goroutine is left that could post
+}
+
+func (sub *subscription) stop() {
+	sub.cancel()
+	<-sub.exited
+	sub.reader.Close()
 }
 
 // Channel returns the channel on which a Notifying subscription delivers its events.
