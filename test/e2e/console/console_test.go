@@ -3,6 +3,8 @@ package console
 import (
 	"context"
 	"fmt"
+	"net/http"
+	"net/http/httptest"
 	"strings"
 	"testing"
 
@@ -35,7 +37,9 @@ type visit struct {
 }
 
 func TestConsole(t *testing.T) {
-	db, err := embedded.Start(embedded.Config{})
+	receiver := httptest.NewServer(http.NotFoundHandler())
+	t.Cleanup(receiver.Close)
+	db, err := embedded.Start(embedded.Config{WebhookAllow: receiver.Listener.Addr().String()})
 	check(t, err)
 	t.Cleanup(func() { db.Stop(context.Background()) })
 	conn, err := pgx.Connect(t.Context(), db.DSN())
@@ -51,6 +55,7 @@ func TestConsole(t *testing.T) {
 	v.series()
 	v.graphs()
 	v.search()
+	v.events(receiver.URL)
 	v.activity()
 	v.anotherUser()
 }

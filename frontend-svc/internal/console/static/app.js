@@ -4,6 +4,7 @@ import {get, post, request} from './api.js';
 import {cluster} from './cluster.js';
 import {collections} from './collections.js';
 import {fill, h} from './dom.js';
+import {events} from './events.js';
 import {graphs} from './graphs.js';
 import {search} from './search.js';
 import {series} from './series.js';
@@ -20,6 +21,7 @@ const pages = [
   {name: 'series', title: 'Time series', draw: series},
   {name: 'graphs', title: 'Graphs', draw: graphs},
   {name: 'search', title: 'Search', draw: search},
+  {name: 'events', title: 'Events', draw: events},
 ];
 
 const app = document.getElementById('app'), root = document.documentElement;
