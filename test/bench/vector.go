@@ -95,8 +95,12 @@ func (f *vectorFixture) open(o *owner, rows, queries int) (err error) {
 
 // connect opens a connection without TLS.
 func (s *server) connect() (*pgconn.PgConn, error) {
+	return pgconn.Connect(context.Background(), s.plainURL())
+}
+
+func (s *server) plainURL() string {
 	port, user := s.args[slices.Index(s.args, "-p")+1], s.args[slices.Index(s.args, "-U")+1]
-	return pgconn.Connect(context.Background(), fmt.Sprintf("postgres://%s:bench@127.0.0.1:%s/%s?sslmode=disable", user, port, s.db))
+	return fmt.Sprintf("postgres://%s:bench@127.0.0.1:%s/%s?sslmode=disable", user, port, s.db)
 }
 
 func (f *vectorFixture) buildRun(string) (Run, error) {
