@@ -4,6 +4,7 @@ import (
 	"fmt"
 	"os"
 	"path/filepath"
+	"regexp"
 	"strconv"
 	"strings"
 	"time"
@@ -68,7 +69,10 @@ func viewWritersRun(dir string) (Run, error) {
 	return Run{Round: round, Stop: p.stop}, nil
 }
 
-// viewLagRun reports the highest lag that it sees while 500 transactions per second insert ten rows each.
+var scheduleLag = regexp.MustCompile(`schedule lag: avg \S+ \(max ([0-9.]+)\) ms`)
+
+// viewLagRun reports the highest lag that it sees while 100 transactions per second insert 50 rows each.
+// If the writers cannot keep up that rate, their longest delay is added.
 func viewLagRun(dir string) (Run, error) {
 	if _, err := pgProgram("pgbench"); err != nil {
 		return Run{}, err
@@ -78,7 +82,7 @@ func viewLagRun(dir string) (Run, error) {
 		return Run{}, err
 	}
 	script := filepath.Join(dir, "sales.sql")
-	if err = os.WriteFile(script, fmt.Appendf(nil, salesScript, 10), 0o644); err == nil {
+	if err = os.WriteFile(script, fmt.Appendf(nil, salesScript, 50), 0o644); err == nil {
 		err = s.runPsql(salesTable, salesView, "REFRESH MATERIALIZED VIEW totals")
 	}
 	if err != nil {
@@ -86,19 +90,21 @@ func viewLagRun(dir string) (Run, error) {
 		return Run{}, err
 	}
 	round := func() (highest, reference float64, err error) {
+		var writersDelay float64 // is set before done receives
 		done := make(chan error, 1)
 		go func() {
-			begin := time.Now()
-			_, err := s.runPgbench("-n", "-c", "8", "-R", "500", "-t", "250", "-f", script)
-			if took := time.Since(begin); err == nil && took > 6*time.Second {
-				err = fmt.Errorf("the writers needed %v for the changes of four seconds", took)
+			out, err := s.runPgbench("-n", "-c", "8", "-R", "100", "-T", "4", "-f", script)
+			if m := scheduleLag.FindSubmatch(out); m != nil {
+				writersDelay, err = strconv.ParseFloat(string(m[1]), 64)
+			} else if err == nil {
+				err = fmt.Errorf("pgbench reports no schedule lag:\n%s", out)
 			}
 			done <- err
 		}()
 		for samples := time.Tick(100 * time.Millisecond); ; {
 			select {
 			case err := <-done:
-				return highest, 1000, err
+				return highest + writersDelay, 1000, err
 			case <-samples:
 			}
 			out, err := s.askPsql("SELECT extract(epoch FROM lag) * 1000 FROM nodedb_streaming_views")
