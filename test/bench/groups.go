@@ -24,6 +24,7 @@ func topicQueue(partitions int) queueSide {
 			INSERT INTO batches VALUES (:client_id);
 			COMMIT OFFSETS ON jobs CONSUMER GROUP workers;
 			COMMIT;`,
+		afterFill: []string{"SELECT count(*) FROM TOPIC jobs"}, // It waits until the large commit has been applied.
 	}
 }
 

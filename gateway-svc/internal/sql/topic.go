@@ -52,7 +52,7 @@ func (p *parser) nameLength(n int) int {
 }
 
 // isTopicRead reports whether TOPIC name comes next in FROM, in a form that cannot be a table with the name
-// "topic" and an alias. The planner decides about the remaining form, which is only those two words.
+// "topic" and an alias. The planner decides about the form that is only those two words.
 func (p *parser) isTopicRead() bool {
 	if !p.isWord(0, "topic") {
 		return false
