@@ -7,6 +7,10 @@ import (
 	"testing"
 	"time"
 
+	"nodedb.internal/embedded"
+	"nodedb.internal/services/process"
+	"nodedb.internal/services/rpc/rpcclient"
+	"nodedb.internal/services/schema/catalog"
 	"nodedb.internal/services/testkit/length"
 )
 
@@ -318,13 +322,31 @@ func TestChangesSnapshotSurvivesGarbageCollection(t *testing.T) {
 	if !length.Soak() {
 		t.Skip("takes longer than the smallest gc_window, which is a minute")
 	}
-	c := connect(t, open(t))
-	c.do("ALTER SYSTEM SET gc_window = '1m'")
+	const password = "sesame"
+	s := embedded.New(embedded.Config{Listen: "127.0.0.1:0", Password: password})
+	p, err := process.Start(process.Options{Name: "nodedb", DataDir: t.TempDir()}, s.All...)
+	if err != nil {
+		t.Fatal(err)
+	}
+	t.Cleanup(func() {
+		p.Shutdown()
+		if err := p.Wait(); err != nil {
+			t.Error(err)
+		}
+	})
+	if err := p.Ready(t.Context()); err != nil {
+		t.Fatal(err)
+	}
+	shorten := &catalog.Change{PutSetting: &catalog.PutSetting{Name: "gc_window", Value: "1m"}} // No statement sets it.
+	if _, err := s.All[0].(rpcclient.Membership).Change(t.Context(), shorten); err != nil {
+		t.Fatal(err)
+	}
+	c := connect(t, embedded.DSN(s.Frontend.PGAddr().String(), password))
 	c.do("CREATE TABLE t (id int PRIMARY KEY); INSERT INTO t VALUES (1), (2); CREATE CHANGE STREAM s ON t")
 	earlier := c.ask("SELECT now()")
 	rest := "'s', after => '" + c.ask("SELECT position FROM CHANGES('s', snapshot => true) LIMIT 1") + "'"
 	c.do("DELETE FROM t WHERE id = 2")
-	time.Sleep(3 * time.Minute) // The idle time is the subject of the test.
+	time.Sleep(130 * time.Second) // The idle time is the subject of the test.
 	c.want("SELECT count(*) FROM t AS OF SYSTEM TIME '"+earlier+"'", "72000")
 	wantChanges(c, rest, `read {"id": 2}`, `delete {"id": 2}`)
 }
