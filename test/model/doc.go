@@ -28,6 +28,7 @@
 //	commit.go     commit, prepare, abort, and the resolution of intents
 //	read.go       reads at a timestamp and reads of the newest state
 //	early.go      spill areas of large transactions
+//	changes.go    change logs, their resolved timestamps, and the gateway's frontier
 //	janitor.go    lease renewal, recovery, record cleanup, the GC horizon
 //	gateway.go    gateway-svc/internal/txn and router: leader hints, retries, and
 //	              the coordinator's side of the commit protocol
@@ -55,6 +56,7 @@
 //   - An autocommit statement takes effect at most once, however often it is evaluated.
 //   - No transaction waits for a lock while it is prepared on any shard.
 //   - Recovery never aborts a transaction that was renewed in time.
+//   - A reader of the change log receives every version once, in timestamp order (changes.go).
 //   - Replicas apply the same entry at each index and end in the same state.
 //
 // The model differs from the real code in a few ways. A shard split is only the entry that

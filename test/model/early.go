@@ -78,6 +78,7 @@ func (s *state) applyArea(m *Model, g *group, number int, val any, first bool) {
 			vs := append(slices.Clip(s.versions[v.key]), version{v.commit, v.val})
 			slices.SortStableFunc(vs, func(a, b version) int { return int(int64(a.ts) - int64(b.ts)) })
 			s.versions[v.key] = vs
+			s.logChange(m, v.key, v.commit, v.val)
 		}
 	case areaWipe:
 		delete(s.areas, number)

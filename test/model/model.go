@@ -27,6 +27,7 @@ type Model struct {
 	history history
 	left    int // clients that are not done
 	mix     mixture
+	reader  *changeReader // nil unless changes are captured
 }
 
 // Result is the result of a simulation.
@@ -38,7 +39,7 @@ type Result struct {
 
 // Stats counts what happened in a simulation.
 type Stats struct {
-	Events, Ops, Commits, Aborts, Unknown, Recovered, Reads, Versions, Elections, Installs int
+	Events, Ops, Commits, Aborts, Unknown, Recovered, Reads, Versions, Elections, Installs, Changes int
 }
 
 const (
@@ -48,11 +49,25 @@ const (
 
 // Run simulates one seed with the given rule broken. Pass None to simulate the correct protocol.
 func Run(seed uint64, broken Rule, trace bool) Result {
+	return simulate(seed, broken, trace, broken >= FrontierUnconfirmed)
+}
+
+// RunWithReader is like Run, but all keys are captured and a consumer reads the change log. The consumer
+// raises maxRead so often that it would hide some bugs of the other rules.
+func RunWithReader(seed uint64, broken Rule, trace bool) Result {
+	return simulate(seed, broken, trace, true)
+}
+
+func simulate(seed uint64, broken Rule, trace, captured bool) Result {
 	m := &Model{sim: newSim(seed), broken: broken, client: &host{name: "client", up: true}, reading: map[*op]uint64{}}
 	m.keep = trace
 	m.net.cuts = map[[2]*host]Time{}
 	m.history.init()
 	m.mix = m.chooseMixture(seed)
+	if captured {
+		m.reader = &changeReader{m: m, oracle: &oracleClient{m: m, host: m.client}}
+		m.spawn(m.client, 1<<60, m.reader.run)
+	}
 	m.build()
 	defer m.stop()
 	busy, settled := m.mix.busy, m.mix.busy+2500*ms
@@ -77,6 +92,9 @@ func Run(seed uint64, broken Rule, trace bool) Result {
 	}
 	if m.violated == nil {
 		m.history.check(m)
+	}
+	if m.violated == nil && captured {
+		m.reader.check()
 	}
 	r := Result{Err: m.violated, Trace: m.lines, Stats: m.history.stats}
 	r.Stats.Events, r.Stats.Recovered = m.steps, m.history.recovered

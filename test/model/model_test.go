@@ -39,6 +39,26 @@ func TestSeeds(t *testing.T) {
 	}
 }
 
+// Under all faults, a reader of the change log receives each committed write once and in order.
+func TestChangeReaderReceivesEveryCommit(t *testing.T) {
+	first, end := uint64(0), seeds(t)/4
+	if s, only := seed.Given(t); only {
+		first, end = s, s+1
+	}
+	changes := 0
+	for s := first; s < end; s++ {
+		r := RunWithReader(s, None, false)
+		if r.Err != nil {
+			r = RunWithReader(s, None, true)
+			t.Fatalf("seed %d: %v\n%s\n%s", s, r.Err, strings.Join(r.Trace, "\n"), seed.Repeat(t, s))
+		}
+		changes += r.Stats.Changes
+	}
+	if t.Logf("%d changes", changes); changes == 0 && end > first+1 {
+		t.Fatal("no reader received a change")
+	}
+}
+
 func (s *Stats) add(o Stats) {
 	s.Events += o.Events
 	s.Ops += o.Ops
@@ -105,6 +125,8 @@ var noticedAt = map[Rule]uint64{
 	RenewalIgnored:            106,
 	ForgetsUntold:             693,
 	HorizonPassesMark:         213,
+	FrontierUnconfirmed:       26,
+	FrontierPassesPrepared:    53,
 }
 
 // Every rule is necessary: when it is broken, some seed detects an invariant violation.

@@ -121,6 +121,14 @@ const (
 	SettlesOneShard       // a retry looks for earlier attempts on only one shard
 	ResentUnsettled       // a statement whose response was lost is simply sent again
 
+	// The frontier of the change log. Only a simulation with a reader detects these bugs.
+	FrontierUnconfirmed    // a deposed leader reports a resolved timestamp
+	FrontierLeavesNoTrace  // a read of changes does not raise maxRead
+	FrontierPassesInFlight // the resolved timestamp passes entries that are not applied yet
+	FrontierPassesPrepared // it passes the minCommit of a prepared transaction
+	FrontierPassesArea     // it passes a committed spill area that is not converted yet
+	CutEndsTimestamp       // a response that is cut inside a timestamp claims all of it
+
 	ruleCount
 )
 
@@ -141,7 +149,8 @@ var ruleNames = [ruleCount]string{
 	"CommittedAreaMissed", "EvaluatedBelowArea", "MoveTornApart", "HorizonPassesArea", "RenewalIgnored", "NeverRecovered",
 	"ForgetsUntold", "HorizonPassesMark", "ReadsBelowHorizon", "KeyNotChecked", "KeyOutsideLatch",
 	"CommitIgnoresKey", "OutcomeNotRemembered", "OutcomesOfADroppedRun", "SettleUnconfirmed", "SettleNotRecorded", "SettlesOneShard",
-	"ResentUnsettled",
+	"ResentUnsettled", "FrontierUnconfirmed", "FrontierLeavesNoTrace", "FrontierPassesInFlight", "FrontierPassesPrepared",
+	"FrontierPassesArea", "CutEndsTimestamp",
 }
 
 // String returns the rule's name.

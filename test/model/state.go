@@ -86,6 +86,7 @@ type state struct {
 	records  map[int]*record
 	outcomes map[int]*outcome
 	areas    map[int]*areaState
+	changes  []change // the change log, in the order in which it was written
 }
 
 func newState() *state {
@@ -96,6 +97,7 @@ func newState() *state {
 // immutable.
 func (s *state) clone() *state {
 	c := *s
+	c.changes = slices.Clip(s.changes)
 	c.versions = make(map[string][]version, len(s.versions))
 	for key, vs := range s.versions {
 		c.versions[key] = slices.Clip(vs)
@@ -167,6 +169,7 @@ func (s *state) apply(m *Model, g *group, le *logEntry, first bool) completion {
 				m.history.recordVersion(m, g.id, s, w.key, w.ts, v)
 			}
 			s.versions[w.key] = append(s.versions[w.key], version{w.ts, v})
+			s.logChange(m, w.key, w.ts, v)
 		case *mark:
 			if first && v.minCommit <= v.served {
 				m.recordViolation("shard %d promises transaction %d to commit from %d on, and has served a read at %d", g.id, id, v.minCommit, v.served)

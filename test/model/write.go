@@ -35,6 +35,7 @@ type reply struct {
 	minCommit uint64
 	id        int              // the evaluation that was executed
 	found     map[string][]int // the values that the statement read
+	page      *page            // the response to a read of changes
 }
 
 // txn is an open transaction on a shard, with its write buffer. It is lost when the leader epoch

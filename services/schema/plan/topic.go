@@ -23,7 +23,8 @@ type Message struct {
 	// Tuple becomes the after image of the record. Storage does not interpret it.
 	Tuple []byte
 	// At, unless 0, replaces the commit timestamp in the position. A restore sets it to keep the
-	// positions of a topic that nobody reads yet. A reader that has passed At misses the message.
+	// positions of a topic that nobody reads yet. A reader that has passed At misses the message, so
+	// the restore must wait until the frontier has passed its commit.
 	At uint64
 }
 

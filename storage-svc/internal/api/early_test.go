@@ -63,6 +63,7 @@ type largeTxn struct {
 // model.
 type player struct {
 	*node
+	tune func(*shard.Config) // for restarts
 	rng  *rand.Rand
 	rows map[int64]int64 // committed
 }
@@ -297,7 +298,7 @@ func (p *player) again() error {
 	} else {
 		p.stop()
 	}
-	n, err := open(p.t, p.fs, p.oracle, early)
+	n, err := open(p.t, p.fs, p.oracle, p.tune)
 	if err == nil {
 		p.node = n
 	}
@@ -313,7 +314,7 @@ func TestEarlyWritesAgreeWithModel(t *testing.T) {
 		seeds = 2
 	}
 	for s := range seed.Each(t, seed.First(seeds)...) {
-		p := &player{node: start(t, vfs.NewMem(), &oracle{}, early), rng: rand.New(rand.NewPCG(s, 3)), rows: map[int64]int64{}}
+		p := &player{node: start(t, vfs.NewMem(), &oracle{}, early), tune: early, rng: rand.New(rand.NewPCG(s, 3)), rows: map[int64]int64{}}
 		for i := range 30 {
 			if err := p.play(); err != nil {
 				t.Fatalf("transaction %d: %v", i, err)
