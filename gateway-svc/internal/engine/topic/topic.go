@@ -9,6 +9,7 @@ import (
 	"time"
 
 	"nodedb.internal/gateway-svc/internal/engine"
+	"nodedb.internal/gateway-svc/internal/physical"
 	"nodedb.internal/gateway-svc/internal/sql/ast"
 	"nodedb.internal/services/base/dberr"
 	"nodedb.internal/services/schema/catalog"
@@ -29,6 +30,16 @@ func (Engine) CheckUse(c *catalog.Collection, u engine.Use) error {
 		return engine.Unsupported("topic \"%s\" has no documents to read or write by key", c.Name)
 	}
 	return nil
+}
+
+// PlanScan fails, because messages are read only by position.
+func (Engine) PlanScan(s *engine.Scan) (physical.Node, physical.Count, error) {
+	return nil, physical.None, engine.Unsupported("topic \"%s\" cannot be read as a table", s.Coll.Name).WithHint("Use FROM TOPIC.")
+}
+
+// PlanDelete fails, because only the retention period removes messages.
+func (Engine) PlanDelete(d *engine.Delete) (physical.Node, physical.Shape, error) {
+	return nil, physical.Shape{}, engine.Unsupported("the messages of topic \"%s\" cannot be deleted", d.Coll.Name)
 }
 
 // Define adds the fixed columns and the default retention policy.
