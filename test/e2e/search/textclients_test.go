@@ -43,10 +43,11 @@ func TestLlamaIndexStatements(t *testing.T) {
 	}
 	s.do(`INSERT INTO public.data_chunks (text, metadata_, node_id, embedding) VALUES
 			('Raft replicates logs', '{"ref_doc_id": "x", "year": 2014}', 'a', '[1,0,0]'),
-			('Paxos came before Raft', '{"ref_doc_id": "x", "year": 1998}', 'b', '[0.9,0.3,0]'),
+			('Paxos came before Raft', '{"ref_doc_id": "x", "year": 1998, "tags": ["old"]}', 'b', '[0.9,0.3,0]'),
 			('Logs of wood', '{"ref_doc_id": "y", "year": 2020}', 'c', '[0,0,1]')`,
 		`INSERT INTO public.data_chunks (text, metadata_, node_id, embedding) SELECT 'filler ' || n, '{}', n, ARRAY[-1, n, -1] FROM generate_series(1, 500) n`,
-		"ANALYZE", "SET hnsw.ef_search = 40")
+		"ANALYZE", "SET hnsw.ef_search = 40", "SET ivfflat.probes = 10")
+	s.want("SELECT schema_name FROM information_schema.schemata WHERE schema_name = 'public'", "public")
 
 	dense := func(where string) string {
 		return `SELECT node_id FROM (SELECT public.data_chunks.node_id, public.data_chunks.embedding <=> '[1.0,0.1,0.0]' AS distance
@@ -55,8 +56,10 @@ func TestLlamaIndexStatements(t *testing.T) {
 	s.want(dense(""), "a; b")
 	s.want(dense("WHERE metadata_->>'ref_doc_id' = 'y'"), "c")
 	s.want(dense("WHERE (metadata_->>'year')::float > 2000"), "a; c")
+	s.want(dense("WHERE metadata_->>'ref_doc_id' IN ('y', 'z')"), "c")
+	s.want(dense(`WHERE metadata_::jsonb->'tags' @> '["old"]'`), "b")
 
-	const query = `to_tsquery('english', replace(text(plainto_tsquery('english', 'replicated logs')), '&', '|'))`
+	const query = `to_tsquery(replace(text(plainto_tsquery('english', 'replicated logs')), '&', '|'))`
 	const sparse = `SELECT public.data_chunks.node_id, ts_rank(public.data_chunks.text_search_tsv, ` + query + `) AS rank
 		FROM public.data_chunks WHERE public.data_chunks.text_search_tsv @@ ` + query + ` ORDER BY rank desc LIMIT 5`
 	s.want(sparse, "a|0.06079271; c|0.030396355")
