@@ -17,7 +17,7 @@ type Tx interface {
 	// Exec runs SQL as the transaction's role, with the parameters $1, $2 and so on. It returns the
 	// rows, and the number of rows returned or written.
 	Exec(sql string, params ...value.Value) ([][]value.Value, int64, error)
-	// ExecInternal is like Exec, but runs as a superuser and can use the schema nodedb_events. The SQL
+	// ExecInternal is like Exec, but runs as a superuser and can use the schema pg_nodedb_events. The SQL
 	// must not contain text from users.
 	ExecInternal(sql string, params ...value.Value) ([][]value.Value, int64, error)
 	// ExecScript runs one or more statements as the transaction's role, and discards their rows. It returns
@@ -70,12 +70,12 @@ var cursorTable = Table{
 }
 
 const (
-	selectCursors = "SELECT version, pos, at, state, error, task, kind FROM nodedb_events.cursors"
+	selectCursors = "SELECT version, pos, at, state, error, task, kind FROM pg_nodedb_events.cursors"
 	selectCursor  = selectCursors + " WHERE task = $1 AND kind = $2"
 	lockCursor    = selectCursor + " FOR UPDATE"
-	insertCursor  = "INSERT INTO nodedb_events.cursors VALUES ($1, $2, $3, $4, $5, $6, $7)"
-	updateCursor  = "UPDATE nodedb_events.cursors SET version = $3, pos = $4, at = $5, state = $6, error = $7 WHERE task = $1 AND kind = $2"
-	deleteCursor  = "DELETE FROM nodedb_events.cursors WHERE task = $1 AND kind = $2"
+	insertCursor  = "INSERT INTO pg_nodedb_events.cursors VALUES ($1, $2, $3, $4, $5, $6, $7)"
+	updateCursor  = "UPDATE pg_nodedb_events.cursors SET version = $3, pos = $4, at = $5, state = $6, error = $7 WHERE task = $1 AND kind = $2"
+	deleteCursor  = "DELETE FROM pg_nodedb_events.cursors WHERE task = $1 AND kind = $2"
 )
 
 // missingCursor stands for a row that does not exist. Starting from the present instead would skip

@@ -8,7 +8,7 @@
 //
 // The assignment only spreads the work. Gateways may disagree about which are alive, and a frozen
 // gateway may continue a step long after the task was changed or dropped. Correctness comes from the
-// task's cursor, a row of the table nodedb_events.cursors:
+// task's cursor, a row of the table pg_nodedb_events.cursors:
 //
 //   - The transaction that creates, alters or drops a task also writes or deletes its cursor. The row
 //     holds the version of the task's definition. See Runner.SyncCursors.

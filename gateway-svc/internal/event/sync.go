@@ -14,13 +14,13 @@ import (
 // maxTasks limits the tasks with cursors in a cluster.
 const maxTasks = 1000
 
-// HasTables reports whether the tables of the schema nodedb_events have been created. If not, no task
+// HasTables reports whether the tables of the schema pg_nodedb_events have been created. If not, no task
 // with a cursor has ever existed.
 func HasTables(snap *catalog.Snapshot) bool {
 	return snap.Lookup(catalog.EventSchema, cursorTable.Name) != nil
 }
 
-// CreateTables creates the schema nodedb_events and those of its tables that are missing, in a
+// CreateTables creates the schema pg_nodedb_events and those of its tables that are missing, in a
 // transaction of its own.
 func (r *Runner) CreateTables(ctx context.Context) error {
 	tables := []Table{cursorTable}

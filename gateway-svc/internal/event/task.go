@@ -14,7 +14,7 @@ type Source struct {
 	// Tasks lists the tasks that a catalog defines. It must depend on nothing else, because it is also
 	// called with snapshots that include a transaction's uncommitted DDL.
 	Tasks func(*catalog.Snapshot) []Task
-	// Tables lists the feature's own tables in the schema nodedb_events.
+	// Tables lists the feature's own tables in the schema pg_nodedb_events.
 	Tables []Table
 	// MaxSteps limits the steps of this kind that a gateway runs at the same time. Zero sets no limit
 	// other than the one for all kinds together.
@@ -24,7 +24,7 @@ type Source struct {
 	NoCursors bool
 }
 
-// Table declares a table in the schema nodedb_events, which is created with the first task.
+// Table declares a table in the schema pg_nodedb_events, which is created with the first task.
 type Table struct {
 	Name string
 	// Columns is the text between the parentheses of CREATE TABLE.

@@ -152,7 +152,7 @@ func (tx *Tx) TryLockTask(id catalog.ID) (locked bool, err error) {
 	return locked, err
 }
 
-// ExecInternal is like Exec, but runs as the first superuser and can use the schema nodedb_events. It
+// ExecInternal is like Exec, but runs as the first superuser and can use the schema pg_nodedb_events. It
 // ignores the session's search path and runs no routines. The SQL must not contain text from users.
 func (tx *Tx) ExecInternal(text string, params ...value.Value) (rows [][]value.Value, count int64, err error) {
 	v := &tx.r.x.view

@@ -58,7 +58,7 @@ func (x *execution) syncCursors(ctx context.Context, before *catalog.Snapshot) e
 	return err
 }
 
-// QueryEventTables reads the committed rows of the schema nodedb_events for a system view.
+// QueryEventTables reads the committed rows of the schema pg_nodedb_events for a system view.
 func (v *sessionView) QueryEventTables(ctx context.Context, sql string, params ...value.Value) ([][]value.Value, error) {
 	if v.x.g.tasks == nil {
 		return nil, nil

@@ -31,7 +31,7 @@ type sessionView struct {
 	// restricted is set while the statement runs code that must leave nothing in the session. See
 	// asOwnerInBlock.
 	restricted bool
-	// internal is set while the server runs its own SQL on the schema nodedb_events. See Tx.ExecInternal.
+	// internal is set while the server runs its own SQL on the schema pg_nodedb_events. See Tx.ExecInternal.
 	internal bool
 	// edits counts the changes of settings.
 	edits int

@@ -4,7 +4,7 @@
 // # Offsets
 //
 // A group divides the events into partitions by the hash of their key. Each partition has one row in the
-// table nodedb_events.offsets, which holds the position of the last event that was processed. Because an
+// table pg_nodedb_events.offsets, which holds the position of the last event that was processed. Because an
 // offset is an ordinary row, a consumer commits it atomically with its own writes.
 //
 // # Reading and committing

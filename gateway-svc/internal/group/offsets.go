@@ -28,13 +28,13 @@ var OffsetTable = event.Table{
 }
 
 const (
-	selectOffsets = "SELECT partition, position, resets, holder, leased_until FROM nodedb_events.offsets WHERE group_id = $1"
+	selectOffsets = "SELECT partition, position, resets, holder, leased_until FROM pg_nodedb_events.offsets WHERE group_id = $1"
 	lockOffset    = selectOffsets + " AND partition = $2 FOR UPDATE"
 	tryLockOffset = lockOffset + " SKIP LOCKED"
-	insertOffset  = "INSERT INTO nodedb_events.offsets VALUES ($1, $2, $3, $4, '', 0)"
-	deleteOffsets = "DELETE FROM nodedb_events.offsets WHERE group_id = $1"
-	leaseOffset   = "UPDATE nodedb_events.offsets SET holder = $3, leased_until = $4 WHERE group_id = $1 AND partition = $2"
-	moveOffset    = `UPDATE nodedb_events.offsets SET position = $3, holder = '', leased_until = 0
+	insertOffset  = "INSERT INTO pg_nodedb_events.offsets VALUES ($1, $2, $3, $4, '', 0)"
+	deleteOffsets = "DELETE FROM pg_nodedb_events.offsets WHERE group_id = $1"
+	leaseOffset   = "UPDATE pg_nodedb_events.offsets SET holder = $3, leased_until = $4 WHERE group_id = $1 AND partition = $2"
+	moveOffset    = `UPDATE pg_nodedb_events.offsets SET position = $3, holder = '', leased_until = 0
 		WHERE group_id = $1 AND partition = $2 AND position = $4 AND resets = $5`
 )
 
@@ -67,7 +67,7 @@ func queryOffsets(tx event.Tx, sql string, params ...value.Value) ([]offset, err
 	return decodeOffsets(rows), err
 }
 
-// Querier reads the committed rows of the schema nodedb_events.
+// Querier reads the committed rows of the schema pg_nodedb_events.
 type Querier func(ctx context.Context, sql string, params ...value.Value) ([][]value.Value, error)
 
 func (q Querier) offsets(ctx context.Context, g *catalog.Group) ([]offset, error) {

@@ -43,6 +43,6 @@ func setWebhookOption(g *catalog.Group, o *ast.Option) (err error) {
 
 // EndLeases makes all partitions of a group free. It writes nothing if none is leased.
 func EndLeases(tx event.Tx, g *catalog.Group) error {
-	_, _, err := tx.ExecInternal("UPDATE nodedb_events.offsets SET holder = '', leased_until = 0 WHERE group_id = $1 AND holder <> ''", bigint(g.ID))
+	_, _, err := tx.ExecInternal("UPDATE pg_nodedb_events.offsets SET holder = '', leased_until = 0 WHERE group_id = $1 AND holder <> ''", bigint(g.ID))
 	return err
 }

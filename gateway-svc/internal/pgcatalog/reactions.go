@@ -35,7 +35,7 @@ func alertRows(m *rowGenerator) error {
 		return err
 	}
 	counted, err := m.queryEventTables(`SELECT alert, count(*) FILTER (WHERE state = 'pending'), count(*) FILTER (WHERE state = 'firing')
-		FROM nodedb_events.alert_states GROUP BY alert`)
+		FROM pg_nodedb_events.alert_states GROUP BY alert`)
 	if err != nil {
 		return err
 	}
@@ -79,7 +79,7 @@ func alertStateRows(m *rowGenerator) error {
 			continue
 		}
 		rows, err := m.queryEventTables(`SELECT labels::jsonb, state, since, nullif(value, 'null')::jsonb
-			FROM nodedb_events.alert_states WHERE alert = $1 ORDER BY 1`, taskID(c.ID))
+			FROM pg_nodedb_events.alert_states WHERE alert = $1 ORDER BY 1`, taskID(c.ID))
 		for i := 0; err == nil && i < len(rows); i++ {
 			err = m.emitRow(cols{"schema": c.Schema, "alert": c.Name, "labels": rows[i][0], "state": rows[i][1], "since": rows[i][2], "value": rows[i][3]})
 		}
@@ -121,7 +121,7 @@ func webhookRows(m *rowGenerator) error {
 	if err != nil {
 		return err
 	}
-	counted, err := m.queryEventTables("SELECT consumer, count(*) FROM nodedb_events.dead_letters GROUP BY consumer")
+	counted, err := m.queryEventTables("SELECT consumer, count(*) FROM pg_nodedb_events.dead_letters GROUP BY consumer")
 	if err != nil {
 		return err
 	}
@@ -169,7 +169,7 @@ func deadLetterRows(m *rowGenerator) error {
 func (m *rowGenerator) emitDeadLetters(o *letterOwner) error {
 	for after := value.NewText(""); ; {
 		rows, err := m.queryEventTables(`SELECT id, pos, failed_at, attempts, error, event::jsonb
-			FROM nodedb_events.dead_letters WHERE consumer = $1 AND id > $2 ORDER BY id LIMIT 16`, taskID(o.id), after)
+			FROM pg_nodedb_events.dead_letters WHERE consumer = $1 AND id > $2 ORDER BY id LIMIT 16`, taskID(o.id), after)
 		if err != nil || len(rows) == 0 {
 			return err
 		}

@@ -14,7 +14,7 @@ type taskSession interface {
 	TaskStatuses(ctx context.Context) ([]event.Status, error)
 }
 
-// queryEventTables runs a query on the schema nodedb_events. It returns the rows of all roles, so the
+// queryEventTables runs a query on the schema pg_nodedb_events. It returns the rows of all roles, so the
 // caller must hide those that the current user may not see.
 func (m *rowGenerator) queryEventTables(sql string, params ...value.Value) ([][]value.Value, error) {
 	if s, ok := m.objects().s.(taskSession); ok {

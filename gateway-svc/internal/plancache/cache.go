@@ -29,7 +29,7 @@ type Key struct {
 	LookupKeys   int32
 	WrittenOrder bool
 	Replica      bool // session_replication_role is replica
-	// Internal is set for the server's own statements, which can use the schema nodedb_events.
+	// Internal is set for the server's own statements, which can use the schema pg_nodedb_events.
 	Internal bool
 }
 

@@ -43,15 +43,12 @@ func (b *binder) planCreateSchema(p *physical.Prepared, q *ast.CreateSchema) err
 
 func (b *binder) checkNewSchemaName(name string) error {
 	switch me := b.Snapshot.User(b.User); {
-	case strings.HasPrefix(name, "pg_"):
+	case strings.HasPrefix(name, "pg_") && !(b.Internal && name == catalog.EventSchema):
 		return b.errorf(-1, dberr.ReservedName, "unacceptable schema name \"%s\"", name).
 			WithDetail("The prefix \"pg_\" is reserved for system schemas.")
 	case name == wire.OwnSchema && (me == nil || !me.Superuser):
 		return b.errorf(-1, dberr.ReservedName, "unacceptable schema name \"%s\"", name).
 			WithDetail("The server uses this schema to store responses to HTTP requests.")
-	case name == catalog.EventSchema && !b.Internal:
-		return b.errorf(-1, dberr.ReservedName, "unacceptable schema name \"%s\"", name).
-			WithDetail("The server uses this schema to store the state of background tasks.")
 	case b.hasSchema(name):
 		return b.errorf(-1, dberr.DuplicateSchema, "schema \"%s\" already exists", name)
 	}

@@ -30,7 +30,7 @@ type Context struct {
 	// Restricted is set if the statement runs as an owner on behalf of a session that need not trust that
 	// role. It then cannot create temporary objects, which would hide others from the session.
 	Restricted bool
-	// Internal is set for the server's own statements, which alone can use the schema nodedb_events.
+	// Internal is set for the server's own statements, which alone can use the schema pg_nodedb_events.
 	Internal bool
 	// unseen is the new table of CREATE TABLE AS. Unqualified names in the query do not resolve to
 	// it, because the query logically precedes the table.

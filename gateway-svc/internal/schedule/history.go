@@ -41,11 +41,11 @@ var historyTable = event.Table{
 }
 
 const (
-	insertRun = "INSERT INTO nodedb_events.schedule_runs VALUES ($1, $2, $3, $4, $5, $6, $7)"
-	finishRun = "UPDATE nodedb_events.schedule_runs SET ended = $3, status = $4, message = $5 WHERE task = $1 AND run = $2"
-	deleteRun = "DELETE FROM nodedb_events.schedule_runs WHERE task = $1 AND run = $2"
+	insertRun = "INSERT INTO pg_nodedb_events.schedule_runs VALUES ($1, $2, $3, $4, $5, $6, $7)"
+	finishRun = "UPDATE pg_nodedb_events.schedule_runs SET ended = $3, status = $4, message = $5 WHERE task = $1 AND run = $2"
+	deleteRun = "DELETE FROM pg_nodedb_events.schedule_runs WHERE task = $1 AND run = $2"
 
-	selectRuns    = "SELECT run, due, started, ended, status, message FROM nodedb_events.schedule_runs WHERE task = $1"
+	selectRuns    = "SELECT run, due, started, ended, status, message FROM pg_nodedb_events.schedule_runs WHERE task = $1"
 	selectAllRuns = selectRuns + " ORDER BY run"
 	selectOneRun  = selectRuns + " AND run = $2"
 )
@@ -75,7 +75,7 @@ func (r *Run) end(at time.Time, status Status, message string) {
 	r.Ended, r.Status, r.Message = at.UnixMicro(), status, message
 }
 
-// Query reads the tables of the schema nodedb_events.
+// Query reads the tables of the schema pg_nodedb_events.
 type Query func(sql string, params ...value.Value) ([][]value.Value, error)
 
 // History returns the runs of a schedule, oldest first.
@@ -110,6 +110,6 @@ func decodeRuns(id catalog.ID, rows [][]value.Value) []Run {
 
 // clearHistory deletes all runs of a schedule.
 func clearHistory(tx event.Tx, id catalog.ID) error {
-	_, _, err := tx.ExecInternal("DELETE FROM nodedb_events.schedule_runs WHERE task = $1", bigint(int64(id)))
+	_, _, err := tx.ExecInternal("DELETE FROM pg_nodedb_events.schedule_runs WHERE task = $1", bigint(int64(id)))
 	return err
 }

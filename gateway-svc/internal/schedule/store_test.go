@@ -14,7 +14,7 @@ import (
 	"nodedb.internal/services/sql/value"
 )
 
-// store simulates the tables of nodedb_events and the effects of commands, with transactions that can fail
+// store simulates the tables of pg_nodedb_events and the effects of commands, with transactions that can fail
 // at any point. It understands only the statements that schedules use.
 type store struct {
 	mu      sync.Mutex // guards all fields

@@ -10,7 +10,7 @@
 // A step reduces the changes to the rows that each table has lost and gained, and runs the view's own
 // query with these rows in place of a table. Package planner builds these queries.
 //
-// The table nodedb_events.view_rows maps the key of each result row to its row ID in the view. Without
+// The table pg_nodedb_events.view_rows maps the key of each result row to its row ID in the view. Without
 // GROUP BY, the key is made of the primary keys of the tables. With GROUP BY it is the group, and the entry
 // also holds the states of the group's aggregates, whether or not HAVING shows the group. If a state cannot
 // absorb a change, as when the current minimum is deleted, the step recomputes that group at F.

@@ -18,9 +18,9 @@ var entryTable = event.Table{
 }
 
 const (
-	selectEntries    = "SELECT key, row_id, state FROM nodedb_events.view_rows WHERE task = $1 AND key = ANY ($2)"
-	upsertEntries    = "UPSERT INTO nodedb_events.view_rows SELECT $1, * FROM unnest($2, $3, $4)"
-	deleteAllEntries = "DELETE FROM nodedb_events.view_rows WHERE task = $1"
+	selectEntries    = "SELECT key, row_id, state FROM pg_nodedb_events.view_rows WHERE task = $1 AND key = ANY ($2)"
+	upsertEntries    = "UPSERT INTO pg_nodedb_events.view_rows SELECT $1, * FROM unnest($2, $3, $4)"
+	deleteAllEntries = "DELETE FROM pg_nodedb_events.view_rows WHERE task = $1"
 	deleteEntries    = deleteAllEntries + " AND key = ANY ($2)"
 )
 

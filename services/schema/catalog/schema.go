@@ -26,7 +26,8 @@ const PublicSchema = "public"
 
 // EventSchema is the schema in which the server stores the state of background tasks and consumers.
 // Users can neither see nor name it, and backups omit it.
-const EventSchema = "nodedb_events"
+// No release has let users create a schema with its prefix, so it cannot hide one of theirs.
+const EventSchema = "pg_nodedb_events"
 
 const publicID ID = 2200
 

@@ -64,24 +64,24 @@ func TestScheduleStatements(t *testing.T) {
 
 func TestEventSchemaIsReserved(t *testing.T) {
 	c := connect(t, open(t))
-	c.want("CREATE SCHEMA nodedb_events", "42939")
+	c.want("CREATE SCHEMA pg_nodedb_events", "42939")
 	c.do("CREATE TABLE mine (id int)")
 	c.do("BEGIN ISOLATION LEVEL REPEATABLE READ; SELECT FROM mine; CREATE SCHEDULE first CRON '@yearly' AS SELECT 1; COMMIT")
 	for _, sql := range []string{
-		"TABLE nodedb_events.cursors", "DELETE FROM nodedb_events.cursors", "TRUNCATE nodedb_events.cursors", "DROP TABLE nodedb_events.cursors",
-		"COPY nodedb_events.cursors TO STDOUT", "LOCK nodedb_events.cursors", "ALTER TABLE nodedb_events.cursors ADD x int",
-		"CREATE TABLE nodedb_events.more (id int)", "ALTER TABLE mine SET SCHEMA nodedb_events", "DROP SCHEMA nodedb_events CASCADE",
-		"ALTER SCHEMA nodedb_events RENAME TO taken", "GRANT ALL ON nodedb_events.cursors TO PUBLIC", "CREATE CHANGE STREAM s ON nodedb_events.cursors",
-		"SET LOCAL search_path = nodedb_events; TABLE cursors", "DO $$BEGIN EXECUTE 'DELETE FROM nodedb_events.cursors'; END$$",
+		"TABLE pg_nodedb_events.cursors", "DELETE FROM pg_nodedb_events.cursors", "TRUNCATE pg_nodedb_events.cursors", "DROP TABLE pg_nodedb_events.cursors",
+		"COPY pg_nodedb_events.cursors TO STDOUT", "LOCK pg_nodedb_events.cursors", "ALTER TABLE pg_nodedb_events.cursors ADD x int",
+		"CREATE TABLE pg_nodedb_events.more (id int)", "ALTER TABLE mine SET SCHEMA pg_nodedb_events", "DROP SCHEMA pg_nodedb_events CASCADE",
+		"ALTER SCHEMA pg_nodedb_events RENAME TO taken", "GRANT ALL ON pg_nodedb_events.cursors TO PUBLIC", "CREATE CHANGE STREAM s ON pg_nodedb_events.cursors",
+		"SET LOCAL search_path = pg_nodedb_events; TABLE cursors", "DO $$BEGIN EXECUTE 'DELETE FROM pg_nodedb_events.cursors'; END$$",
 	} {
 		if got, err := c.query(sql); err == nil || code(err) == "XX000" {
 			t.Errorf("%s: got %q and %v, want a refusal", sql, got, err)
 		}
 	}
-	c.want(`SELECT (SELECT count(*) FROM pg_namespace WHERE nspname = 'nodedb_events'), (SELECT count(*) FROM pg_class WHERE relname LIKE 'cursors%'),
-		(SELECT count(*) FROM information_schema.tables WHERE table_schema = 'nodedb_events')`, "0 0 0")
+	c.want(`SELECT (SELECT count(*) FROM pg_namespace WHERE nspname = 'pg_nodedb_events'), (SELECT count(*) FROM pg_class WHERE relname LIKE 'cursors%'),
+		(SELECT count(*) FROM information_schema.tables WHERE table_schema = 'pg_nodedb_events')`, "0 0 0")
 	c.want("SHOW SCHEMAS", "public")
-	if grants := c.ask("SHOW GRANTS"); strings.Contains(grants, "nodedb_events") {
+	if grants := c.ask("SHOW GRANTS"); strings.Contains(grants, "pg_nodedb_events") {
 		t.Errorf("SHOW GRANTS lists the schema: %s", grants)
 	}
 

@@ -19,7 +19,7 @@ var stateTable = event.Table{
 // readGroups returns the groups of an alert that are in a state, or all groups if state is empty, by
 // their labels.
 func readGroups(tx event.Tx, alert catalog.ID, state State) (map[string]group, error) {
-	rows, _, err := tx.ExecInternal("SELECT labels, state, since, value FROM nodedb_events.alert_states WHERE alert = $1 AND $2 IN ('', state)",
+	rows, _, err := tx.ExecInternal("SELECT labels, state, since, value FROM pg_nodedb_events.alert_states WHERE alert = $1 AND $2 IN ('', state)",
 		value.NewInt(value.Int8, int64(alert)), value.NewText(string(state)))
 	all := make(map[string]group, len(rows))
 	for _, row := range rows {
@@ -42,10 +42,10 @@ func writeGroups(tx event.Tx, alert catalog.ID, found []transition) (err error) 
 	}
 	id := value.NewInt(value.Int8, int64(alert))
 	if forgotten != nil {
-		_, _, err = tx.ExecInternal("DELETE FROM nodedb_events.alert_states WHERE alert = $1 AND labels = ANY ($2)", id, textArray(forgotten))
+		_, _, err = tx.ExecInternal("DELETE FROM pg_nodedb_events.alert_states WHERE alert = $1 AND labels = ANY ($2)", id, textArray(forgotten))
 	}
 	if labels != nil && err == nil {
-		_, _, err = tx.ExecInternal(`INSERT INTO nodedb_events.alert_states
+		_, _, err = tx.ExecInternal(`INSERT INTO pg_nodedb_events.alert_states
 			SELECT $1, sha256(convert_to(l, 'UTF8')), l, s, t::timestamptz, v FROM unnest($2, $3, $4, $5) AS g (l, s, t, v)
 			ON CONFLICT (alert, id) DO UPDATE SET state = excluded.state, since = excluded.since, value = excluded.value`,
 			id, textArray(labels), textArray(states), textArray(times), textArray(values))

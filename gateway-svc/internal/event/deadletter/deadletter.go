@@ -51,7 +51,7 @@ type Event struct {
 // Add stores a dead letter. If the consumer has too many, it returns an error that pauses the consumer.
 func Add(tx event.Tx, consumer catalog.ID, e Event, attempts int, cause error) error {
 	id := value.NewInt(value.Int8, int64(consumer))
-	rows, _, err := tx.ExecInternal("SELECT count(*) FROM nodedb_events.dead_letters WHERE consumer = $1", id)
+	rows, _, err := tx.ExecInternal("SELECT count(*) FROM pg_nodedb_events.dead_letters WHERE consumer = $1", id)
 	if err != nil {
 		return err
 	}
@@ -66,7 +66,7 @@ func Add(tx event.Tx, consumer catalog.ID, e Event, attempts int, cause error) e
 	if err != nil {
 		return err
 	}
-	_, _, err = tx.ExecInternal(`INSERT INTO nodedb_events.dead_letters VALUES ($1, left($2, 128) || md5($2), $2, now(), $3, $4, $5)
+	_, _, err = tx.ExecInternal(`INSERT INTO pg_nodedb_events.dead_letters VALUES ($1, left($2, 128) || md5($2), $2, now(), $3, $4, $5)
 		ON CONFLICT (consumer, id) DO UPDATE SET failed_at = now(), attempts = $3, error = $4`,
 		id, value.NewText(e.Position), value.NewInt(value.Int4, int64(attempts)), value.NewText(event.ErrorText(cause)), value.NewText(string(text)))
 	return err
@@ -74,14 +74,14 @@ func Add(tx event.Tx, consumer catalog.ID, e Event, attempts int, cause error) e
 
 // Remove deletes the dead letter of a consumer at a position, and returns the number of deleted letters.
 func Remove(tx event.Tx, consumer catalog.ID, position string) (int64, error) {
-	_, n, err := tx.ExecInternal("DELETE FROM nodedb_events.dead_letters WHERE consumer = $1 AND id = left($2, 128) || md5($2)",
+	_, n, err := tx.ExecInternal("DELETE FROM pg_nodedb_events.dead_letters WHERE consumer = $1 AND id = left($2, 128) || md5($2)",
 		value.NewInt(value.Int8, int64(consumer)), value.NewText(position))
 	return n, err
 }
 
 // RemoveAll deletes the dead letters of a consumer, and returns their number.
 func RemoveAll(tx event.Tx, consumer catalog.ID) (int64, error) {
-	_, n, err := tx.ExecInternal("DELETE FROM nodedb_events.dead_letters WHERE consumer = $1", value.NewInt(value.Int8, int64(consumer)))
+	_, n, err := tx.ExecInternal("DELETE FROM pg_nodedb_events.dead_letters WHERE consumer = $1", value.NewInt(value.Int8, int64(consumer)))
 	return n, err
 }
 

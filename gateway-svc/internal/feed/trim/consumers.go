@@ -21,7 +21,7 @@ const nothingNeeded = math.MaxUint64
 func (t *Trimmer) neededByGroups(ctx context.Context, snap *catalog.Snapshot, source catalog.ID) (needed uint64, _ error) {
 	needed = nothingNeeded
 	for _, g := range snap.GroupsOf(source) {
-		rows, err := t.Runner.Query(ctx, "SELECT position FROM nodedb_events.offsets WHERE group_id = $1", value.NewInt(value.Int8, int64(g.ID)))
+		rows, err := t.Runner.Query(ctx, "SELECT position FROM pg_nodedb_events.offsets WHERE group_id = $1", value.NewInt(value.Int8, int64(g.ID)))
 		if err != nil {
 			return 0, err
 		}
