@@ -60,6 +60,7 @@ type Feed struct {
 	logs           atomic.Pointer[logIndex]
 	watches        watches
 	holds          holds
+	backlog        backlog
 }
 
 // New returns a Feed. Await and the holds of snapshots work only while Run is running.

@@ -222,3 +222,28 @@ func TestSnapshotHoldIsRenewedWhileIdle(t *testing.T) {
 		wantHeld("when the snapshot is too old", 0)
 	})
 }
+
+// Readers that are behind share the pages of the shards, but only for a moment.
+func TestReadersOfABacklogSharePages(t *testing.T) {
+	synctest.Test(t, func(t *testing.T) {
+		c := newCluster(t, 1)
+		c.pageRecords = 10
+		for id := range int64(20) {
+			c.insert(uint64(11+id/4), testTable, id)
+		}
+		read := func(after change.Position, upTo uint64) (got string, requests int) {
+			before := c.count(&c.requests)
+			got = describe(c.Read(t.Context(), Request{Logs: []catalog.ID{testLog}, After: after, UpTo: upTo, Limit: 6}))
+			return got, c.count(&c.requests) - before
+		}
+		first, _ := read(At(10), 20)
+		if again, requests := read(At(10), 20); again != first || requests > 0 {
+			t.Errorf("a second reader got %s with %d requests, want %s with none", again, requests, first)
+		}
+		cached, _ := read(At(11), 12)
+		time.Sleep(2 * backlogLifetime)
+		if fresh, requests := read(At(11), 12); fresh != cached || requests == 0 {
+			t.Errorf("the shard sent %s for %d requests, but the cache had %s", fresh, requests, cached)
+		}
+	})
+}

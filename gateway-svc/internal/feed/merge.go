@@ -197,6 +197,26 @@ func (f *Feed) send(ctx context.Context, shard catalog.Shard, op plan.Op) (*wire
 }
 
 func (l *logPages) readPage(ctx context.Context, shard catalog.Shard, after change.Position, maxBytes int) (*change.Page, error) {
+	cached, continues := l.f.backlog.find(shard, l.logs, after, l.upTo, maxBytes)
+	if cached != nil {
+		return cached, nil
+	}
+	size := maxBytes
+	if continues { // A reader is working through a backlog, so reading ahead pays.
+		size = max(size, min(change.PageBytes, batchBytes/len(l.f.deps.Catalog.Current().Shards())))
+	}
+	page, err := l.requestPage(ctx, shard, after, size)
+	if err != nil {
+		return nil, err
+	}
+	l.f.backlog.add(shard, l.logs, after, page)
+	if size > maxBytes && page.Cut() {
+		return firstRecords(page, after, l.upTo, maxBytes), nil
+	}
+	return page, nil
+}
+
+func (l *logPages) requestPage(ctx context.Context, shard catalog.Shard, after change.Position, maxBytes int) (*change.Page, error) {
 	reply, err := l.f.send(ctx, shard, &plan.ReadChanges{Logs: l.logs, After: after, UpTo: l.upTo, MaxBytes: uint32(maxBytes)})
 	if dberr.CodeOf(err) == dberr.SnapshotTooOld {
 		return nil, errLost(trimmedDetail)

@@ -17,8 +17,8 @@ func newMetrics(r prometheus.Registerer) *metrics {
 		return prometheus.NewCounter(prometheus.CounterOpts{Name: name, Help: help})
 	}
 	m := &metrics{
-		records: counter("nodedb_events_read_records_total", "Change records and snapshot rows that this gateway has received from shards."),
-		bytes:   counter("nodedb_events_read_bytes_total", "Bytes of change records and snapshot rows that this gateway has received from shards."),
+		records: counter("nodedb_events_read_records_total", "Change records and snapshot rows that this gateway has read."),
+		bytes:   counter("nodedb_events_read_bytes_total", "Bytes of change records and snapshot rows that this gateway has read."),
 		lost:    counter("nodedb_events_lost_reads_total", "Reads of changes that failed because the changes had been removed."),
 		waiting: prometheus.NewGauge(prometheus.GaugeOpts{
 			Name: "nodedb_events_waiting_readers", Help: "Statements, background tasks and frontends that are waiting for new changes.",
