@@ -4,7 +4,6 @@ import (
 	"context"
 	"encoding/json"
 	"errors"
-	"fmt"
 	"log/slog"
 	"sync"
 	"time"
@@ -82,18 +81,6 @@ func (m *Maintainer) taskOf(snap *catalog.Snapshot, c *catalog.Collection) event
 		Timeout: -1, // A rebuild takes as long as the query.
 		Step:    func(ctx context.Context, s *event.Step) (event.Next, error) { return m.runStep(ctx, s, c.ID) },
 	}
-}
-
-// basisOf identifies what the view's rows are computed from. It changes when a table is truncated or
-// rewritten, or a function is replaced.
-func basisOf(snap *catalog.Snapshot, c *catalog.Collection) string {
-	basis := fmt.Sprint(c.View.Tables())
-	for _, id := range c.View.Routines {
-		if r := snap.Routine(id); r != nil {
-			basis += fmt.Sprintf(" %d.%d", id, r.Version)
-		}
-	}
-	return basis
 }
 
 // position is what a view stores in its cursor, besides the timestamp that it has reached.

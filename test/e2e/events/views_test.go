@@ -54,6 +54,7 @@ func TestStreamingViews(t *testing.T) {
 		"lose their last or widest input":         viewsLoseTheirLastOrWidestInput,
 		"recover from a row that fails":           viewsRecoverFromAFailingRow,
 		"survive schema changes":                  viewsSurviveSchemaChanges,
+		"follow the functions that they reach":    viewsFollowIndirectCalls,
 		"are created and dropped in transactions": viewsAreTransactional,
 		"need ownership and pause under policies": viewsPauseUnderPolicies,
 		"apply large commits":                     viewsApplyLargeCommits,
@@ -179,6 +180,16 @@ func viewsSurviveSchemaChanges(c *client) {
 	c.do("DROP TABLE t CASCADE")
 	c.want("SELECT count(*) FROM nodedb_streaming_views WHERE schema_name = current_schema", "0")
 	c.want("CHECK CATALOG", "")
+}
+
+// Without a rebuild, the view would subtract other values than it has added.
+func viewsFollowIndirectCalls(c *client) {
+	c.do(`CREATE TABLE t (n int); INSERT INTO t VALUES (1), (2);
+		CREATE FUNCTION "Third one"(int) RETURNS int IMMUTABLE LANGUAGE sql RETURN $1 + 1;
+		CREATE FUNCTION second_one(int) RETURNS int IMMUTABLE LANGUAGE plpgsql SET search_path FROM CURRENT AS 'BEGIN RETURN "Third one" ($1); END';
+		CREATE FUNCTION first_one(int) RETURNS int IMMUTABLE LANGUAGE sql RETURN second_one($1)`)
+	after := c.createStreamingView("v", "SELECT sum(first_one(n)) FROM t")
+	after(`CREATE OR REPLACE FUNCTION "Third one"(int) RETURNS int IMMUTABLE LANGUAGE sql RETURN $1 + 10; DELETE FROM t WHERE n = 1`)
 }
 
 func viewsAreTransactional(c *client) {
