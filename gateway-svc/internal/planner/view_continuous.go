@@ -3,6 +3,7 @@ package planner
 import (
 	"slices"
 	"sort"
+	"time"
 
 	"nodedb.internal/gateway-svc/internal/physical"
 	"nodedb.internal/gateway-svc/internal/planner/logical"
@@ -12,15 +13,18 @@ import (
 	"nodedb.internal/services/sql/expr"
 	"nodedb.internal/services/sql/series"
 	"nodedb.internal/services/sql/value"
+	"nodedb.internal/services/sql/value/calendar"
 )
 
 // This file plans continuous aggregates, which are streaming views over a time-series collection.
 
-// Buckets is the time_bucket call of a continuous aggregate. A later time never has an earlier bucket.
+// Buckets is the time_bucket call of a continuous aggregate. A later time never has an earlier bucket,
+// except where the clocks of its zone are set back to the previous day.
 type Buckets struct {
 	time   logical.Column  // the collection's time column
 	column *catalog.Column // the column of the view that shows the bucket
 	call   exec.Compiled   // evaluated over a row that has only the time
+	zone   *time.Location  // nil if the call has no time zone
 }
 
 // TimeRange is the times from From up to but not including To, as SQL timestamps.
@@ -32,68 +36,71 @@ var AllTimes = TimeRange{From: series.ToSQL(series.MinTime), To: series.ToSQL(se
 // findBuckets finds the time_bucket call that the query groups by and returns.
 func (q *streamingQuery) findBuckets() (*Buckets, error) {
 	scan := q.scans[0]
-	time := scan.Out[slices.IndexFunc(scan.Out, func(c logical.Column) bool { return c.Attr == scan.Collection.TimeColumn().ID })]
+	timeColumn := scan.Out[slices.IndexFunc(scan.Out, func(c logical.Column) bool { return c.Attr == scan.Collection.TimeColumn().ID })]
 	for i := 0; q.group != nil && i < len(q.group.By); i++ {
 		call, ok := q.group.By[i].(*expr.Call)
-		if !ok || call.Invoke != nil || expr.Lookup(call.Func).Name != "time_bucket" || !logical.SameExpr(call.Args[1], time.Ref()) {
+		if !ok || call.Invoke != nil || expr.Lookup(call.Func).Name != "time_bucket" || !logical.SameExpr(call.Args[1], timeColumn.Ref()) {
 			continue
 		}
 		shown := slices.IndexFunc(q.output.Exprs, func(x expr.Expr) bool { return logical.SameExpr(x, q.group.Out[i].Ref()) })
 		if shown < 0 {
 			continue
 		}
-		if err := q.checkBucketArguments(call); err != nil {
+		zone, err := q.checkBucketArguments(call)
+		if err != nil {
 			return nil, err
 		}
 		compiled, err := exec.Compile(expr.MapColumns(call, func(int) int { return 0 }))
 		if err != nil {
 			return nil, err
 		}
-		b := &Buckets{time: time, column: &q.view.Columns[shown], call: compiled}
+		b := &Buckets{time: timeColumn, column: &q.view.Columns[shown], call: compiled, zone: zone}
 		_, err = b.Cover(AllTimes) // This rejects invalid widths and time zones.
 		return b, err
 	}
-	return nil, dberr.New(dberr.FeatureNotSupported, "a streaming materialized view over time-series collection \"%s\" must group by time_bucket of column \"%s\"", scan.Collection.Name, time.Name).
+	return nil, dberr.New(dberr.FeatureNotSupported, "a streaming materialized view over time-series collection \"%s\" must group by time_bucket of column \"%s\"", scan.Collection.Name, timeColumn.Name).
 		WithHint("Put the same time_bucket call into GROUP BY and into the select list.")
 }
 
 // checkBucketArguments rejects the calls of time_bucket that can put a later time into an earlier bucket.
-func (q *streamingQuery) checkBucketArguments(call *expr.Call) error {
+// It returns the time zone of the call, or nil.
+func (q *streamingQuery) checkBucketArguments(call *expr.Call) (*time.Location, error) {
 	var args []value.Value
 	for _, x := range slices.Concat(call.Args[:1], call.Args[2:]) {
 		if q.opt.UsesAny(x, logical.ColumnsOf(q.scans[0])) || expr.InvokeOf(x) != nil {
-			return notStreamable("time_bucket with a width, time zone, origin or offset that is not constant")
+			return nil, notStreamable("time_bucket with a width, time zone, origin or offset that is not constant")
 		}
 		compiled, err := exec.Compile(x)
 		if err != nil {
-			return err
+			return nil, err
 		}
 		v, err := compiled.Eval(&expr.Ctx{Env: &value.Env{}}, nil, 0)
 		if err != nil {
-			return err
+			return nil, err
 		}
 		args = append(args, v)
 	}
 	switch {
 	case args[0].IsNull() || len(args) > 1 && args[1].IsNull():
-		return dberr.New(dberr.NullValueNotAllowed, "the arguments of time_bucket must not be NULL")
+		return nil, dberr.New(dberr.NullValueNotAllowed, "the arguments of time_bucket must not be NULL")
 	case len(args) == 1:
 	case args[1].Kind() == value.Interval:
 		if months, _, _ := value.IntervalParts(args[1]); months != 0 {
-			return notStreamable("time_bucket with an offset of months")
+			return nil, notStreamable("time_bucket with an offset of months")
 		}
 	case args[1].Kind() == value.Text: // Local times repeat when daylight saving time ends.
 		if _, _, micros := value.IntervalParts(args[0]); micros != 0 || slices.ContainsFunc(args[2:], func(v value.Value) bool { return !v.IsNull() }) {
-			return notStreamable("time_bucket with a time zone and buckets that do not begin at midnight")
+			return nil, notStreamable("time_bucket with a time zone and buckets that do not begin at midnight")
 		}
+		return calendar.LoadZone(args[1].Str())
 	}
-	return nil
+	return nil, nil
 }
 
 // bucketOf returns the bucket of a time.
-func (b *Buckets) bucketOf(time int64) (int64, error) {
+func (b *Buckets) bucketOf(at int64) (int64, error) {
 	row := value.NewBatch([]value.Type{b.time.Type}, 1)
-	row.AppendRow([]value.Value{value.NewInt(b.time.Type.Kind, time)})
+	row.AppendRow([]value.Value{value.NewInt(b.time.Type.Kind, at)})
 	bucket, err := b.call.Eval(&expr.Ctx{Env: &value.Env{}}, row, 0)
 	return bucket.Int(), err
 }
@@ -119,16 +126,55 @@ func (b *Buckets) endBuckets(r TimeRange) (first, last int64, err error) {
 	return first, last, err
 }
 
-// Cover extends a range, which must not be empty, to whole buckets.
+// Cover extends a range, which must not be empty, to whole buckets. No single time separates two buckets
+// that overlap, so it includes either both or neither.
 func (b *Buckets) Cover(r TimeRange) (TimeRange, error) {
-	first, last, err := b.endBuckets(r)
-	if err == nil {
-		r.From, err = b.firstTimeAfter(first - 1)
+	for {
+		r = b.avoidOverlaps(r)
+		first, last, err := b.endBuckets(r)
+		if err == nil {
+			r.From, err = b.firstTimeAfter(first - 1)
+		}
+		if err == nil {
+			r.To, err = b.firstTimeAfter(last)
+		}
+		if err != nil || b.avoidOverlaps(r) == r {
+			return r, err
+		}
 	}
-	if err == nil {
-		r.To, err = b.firstTimeAfter(last)
+}
+
+// overlapMargin is how far the ends of a range keep away from buckets that overlap.
+const overlapMargin = 48 * time.Hour
+
+// avoidOverlaps extends a range until neither end is near buckets that overlap.
+func (b *Buckets) avoidOverlaps(r TimeRange) TimeRange {
+	for r.From > AllTimes.From && b.isNearOverlap(r.From) {
+		r.From = max(r.From-overlapMargin.Microseconds(), AllTimes.From)
 	}
-	return r, err
+	for r.To < AllTimes.To && b.isNearOverlap(r.To) {
+		r.To = min(r.To+overlapMargin.Microseconds(), AllTimes.To)
+	}
+	return r
+}
+
+// isNearOverlap reports whether the clocks are set back to the previous day at about the given time. Until
+// 2010, for example, summer time in Newfoundland ended at one minute past midnight.
+func (b *Buckets) isNearOverlap(at int64) bool {
+	if b.zone == nil {
+		return false
+	}
+	t, _ := value.ToTime(value.NewInt(value.Timestamptz, at))
+	for from := t.Add(-overlapMargin).In(b.zone); ; {
+		_, end := from.ZoneBounds()
+		if !end.After(from) || end.Sub(t) > overlapMargin {
+			return false
+		}
+		if end.Format(time.DateOnly) < end.Add(-time.Second).Format(time.DateOnly) {
+			return true
+		}
+		from = end
+	}
 }
 
 // DeleteBuckets plans deleting the rows of a continuous aggregate for a range of whole buckets.

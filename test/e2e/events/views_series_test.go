@@ -11,6 +11,7 @@ func TestContinuousAggregates(t *testing.T) {
 	for name, test := range map[string]func(*client){
 		"follow writes and deletes":          aggregatesFollowWrites,
 		"include rows that race a refresh":   aggregatesIncludeRacingRows,
+		"handle days that overlap":           aggregatesHandleOverlappingDays,
 		"keep the buckets that have expired": aggregatesKeepExpiredBuckets,
 	} {
 		t.Run(name, func(t *testing.T) { test(connectToSchema(t, dsn)) })
@@ -51,6 +52,17 @@ func aggregatesFollowWrites(c *client) {
 	}
 	c.do("INSERT INTO cpu VALUES ('2024-01-02Z', 'a', 1)")
 	c.await("SELECT count FROM v2", "2")
+}
+
+// At 02:31 UTC on that day, the clocks in Newfoundland went from 00:01 back to 23:01 of the previous month.
+func aggregatesHandleOverlappingDays(c *client) {
+	c.do(aggregatedSeries)
+	for i, width := range []string{"1 day", "1 month"} {
+		after := c.createStreamingView(fmt.Sprint("v", i), "SELECT time_bucket('"+width+"', time, 'America/St_Johns'), count(*) FROM cpu GROUP BY 1")
+		for _, at := range []string{"11-01 02:30:30", "11-01 03:00", "11-01 12:00", "10-31 12:00", "11-20 00:00", "10-02 00:00"} {
+			after(fmt.Sprintf("INSERT INTO cpu VALUES ('2009-%sZ', '%s', 1)", at, width))
+		}
+	}
 }
 
 func aggregatesIncludeRacingRows(c *client) {
