@@ -66,6 +66,17 @@ func TestRetentionPolicies(t *testing.T) {
 		c.want("TABLE nodedb_tasks", "")
 	})
 
+	t.Run("kept_rows", func(t *testing.T) {
+		c := connectToSchema(t, dsn)
+		c.do(`CREATE TABLE t (at timestamptz, held bool);
+			INSERT INTO t SELECT timestamptz '2001-01-01' + i * interval '1 minute', i <= 1100 FROM generate_series(1, 2200) i;
+			CREATE FUNCTION keep() RETURNS trigger LANGUAGE plpgsql AS 'BEGIN RETURN NULL; END';
+			CREATE TRIGGER keep BEFORE DELETE ON t FOR EACH ROW WHEN (OLD.held) EXECUTE FUNCTION keep();
+			CREATE RETENTION POLICY keep ON t (at) DROP AFTER '1 day'`)
+		c.await("SELECT count(*), bool_and(held) FROM t", "1100 t")
+		c.do("DROP TABLE t")
+	})
+
 	t.Run("errors", func(t *testing.T) {
 		c := connectToSchema(t, dsn)
 		c.do("CREATE ROLE keeper")
