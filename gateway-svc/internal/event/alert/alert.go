@@ -15,6 +15,7 @@ import (
 	"encoding/json"
 	"errors"
 	"fmt"
+	"regexp"
 	"strconv"
 	"strings"
 	"time"
@@ -146,7 +147,7 @@ func (e *evaluator) readHolding(tx event.Tx) (map[string]string, error) {
 	}
 	holding := make(map[string]string, len(rows))
 	for _, row := range rows {
-		labels, compared := value.TextOf(row[0], nil), "null"
+		labels, compared := trimScales(value.TextOf(row[0], nil)), "null"
 		if !row[1].IsNull() {
 			compared = value.TextOf(row[1], nil)
 		}
@@ -156,6 +157,19 @@ func (e *evaluator) readHolding(tx event.Tx) (map[string]string, error) {
 		holding[labels] = compared
 	}
 	return holding, nil
+}
+
+var stringOrFraction = regexp.MustCompile(`"(?:[^"\\]|\\.)*"|\.\d+`)
+
+// trimScales removes the trailing zeros of the numbers in JSON text. GROUP BY puts 1.0 and 1.00 into one group
+// and shows either, so the group would otherwise be resolved and fire again whenever the other one is shown.
+func trimScales(labels string) string {
+	if !strings.Contains(labels, ".") {
+		return labels
+	}
+	return stringOrFraction.ReplaceAllStringFunc(labels, func(token string) string {
+		return strings.TrimRight(token, ".0") // A string ends with a quote.
+	})
 }
 
 // publish sends the transitions to the topic and the channels. The labels are the key of a message, so
