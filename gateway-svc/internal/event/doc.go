@@ -19,8 +19,8 @@
 // locks the row and sees what happened. A gateway that freezes loses its row lock and cannot commit.
 //
 // A step that fails or panics affects no other task, and is retried with exponential backoff. Errors
-// that the state of the cluster causes are not recorded. Other errors are stored in the cursor, where
-// the view nodedb_tasks shows them.
+// that the state of the cluster can cause are recorded only once they have lasted for a minute. Other
+// errors are stored in the cursor at once. The view nodedb_tasks shows them.
 //
 // A Runner is safe for concurrent use.
 package event

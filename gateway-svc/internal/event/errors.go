@@ -54,7 +54,7 @@ func stateAfter(err error) State {
 }
 
 // IsTemporary reports whether an error is caused by the state of the cluster rather than by the task.
-// Such an error must not count as a failure. It includes a commit with an unknown outcome.
+// The work that it has interrupted must be repeated. It includes a commit with an unknown outcome.
 func IsTemporary(err error) bool {
 	code := dberr.CodeOf(err)
 	switch {

@@ -19,6 +19,9 @@ const (
 	firstRetry         = 100 * time.Millisecond
 	lastRetry          = time.Minute
 	lastTemporaryRetry = 2 * time.Second
+	// maxInterruption is how long temporary errors may keep a task from making progress before they are
+	// recorded as a failure. It outlasts a failover.
+	maxInterruption = time.Minute
 	// standbyInterval is how often the gateway ranked second runs a step.
 	standbyInterval = time.Minute
 )
@@ -51,6 +54,8 @@ type worker struct {
 
 	// failures counts the steps since the last successful one.
 	failures int
+	// interruptedSince is when the first of the current run of temporary errors occurred, or zero.
+	interruptedSince time.Time
 	// failing is set while the cursor holds a failure that this worker has recorded.
 	failing bool
 	// stalled is set while the task counts in the metric of stalled tasks.
@@ -79,6 +84,7 @@ func (w *worker) run(ctx context.Context) {
 			w.setStalled(false)
 		}
 		if rank > standbyRank {
+			w.interruptedSince = time.Time{}
 			w.sleep(ctx, Idle, nil)
 			continue
 		}
@@ -192,16 +198,29 @@ func (w *worker) setStalled(stalled bool) {
 	w.stalled = stalled
 }
 
+// trackInterruption notes the result of a step, and reports whether every step has ended with a temporary
+// error for maxInterruption. The cause may then be the task itself, such as a query that always times out.
+func (w *worker) trackInterruption(err error) (lasting bool) {
+	if !IsTemporary(err) || IsOutdated(err) {
+		w.interruptedSince = time.Time{}
+		return false
+	}
+	if w.interruptedSince.IsZero() {
+		w.interruptedSince = time.Now()
+	}
+	return time.Since(w.interruptedSince) >= maxInterruption
+}
+
 // recordOutcome logs the error of a step, stores the resulting state in the cursor, and returns the
 // outcome for the metrics.
 func (w *worker) recordOutcome(ctx context.Context, err error) string {
 	log, state, text, outcome := w.r.deps.Logger, Active, "", stepDone
-	switch {
+	switch lasting := w.trackInterruption(err); {
 	case err == nil:
 	case panics.Is(err):
 		panics.Log(log, "a background task", err, "kind", w.key.Kind, "id", w.key.ID)
 		state, text, outcome = Failing, "internal error", stepFailed
-	case ctx.Err() != nil || IsTemporary(err):
+	case ctx.Err() != nil || IsTemporary(err) && !lasting:
 		log.Debug("a background task was interrupted", "kind", w.key.Kind, "id", w.key.ID, "error", err)
 		return stepInterrupted
 	default:

@@ -4,9 +4,12 @@ import (
 	"context"
 	"errors"
 	"fmt"
+	"slices"
 	"time"
 
 	"nodedb.internal/gateway-svc/internal/event"
+	"nodedb.internal/gateway-svc/internal/sql"
+	"nodedb.internal/gateway-svc/internal/sql/ast"
 	"nodedb.internal/services/base/backoff"
 	"nodedb.internal/services/base/clock"
 	"nodedb.internal/services/base/dberr"
@@ -149,6 +152,9 @@ func (j *job) withTimeout(ctx context.Context) (context.Context, context.CancelF
 
 // runSlot runs the command for the slot after p, and records the outcome.
 func (j *job) runSlot(ctx context.Context, s *event.Step, p position, run *Run) error {
+	if setsTransactionModes(j.Command) {
+		return j.runAtMostOnce(ctx, s, p, run, inOneTransaction(j.Command))
+	}
 	limited, cancel := j.withTimeout(ctx)
 	defer cancel()
 	began := false
@@ -167,8 +173,10 @@ func (j *job) runSlot(ctx context.Context, s *event.Step, p position, run *Run) 
 		return err
 	case limited.Err() != nil:
 		err = errTimeout
-	case mayWorkOutsideTransaction(err):
-		return j.runAtMostOnce(ctx, s, p, run)
+	case errors.Is(err, dberr.ActiveTransaction) || errors.Is(err, dberr.InvalidTransactionTermination): // as for VACUUM
+		return j.runAtMostOnce(ctx, s, p, run, j.Command)
+	case errors.Is(err, dberr.FeatureNotSupported): // A session supports more than a step does, such as BEGIN and SELECT INTO.
+		return j.runAtMostOnce(ctx, s, p, run, inOneTransaction(j.Command))
 	case isInterruption(err):
 		return err
 	}
@@ -190,27 +198,47 @@ func (j *job) runInTransaction(tx event.Tx) (string, error) {
 	return fmt.Sprintf("%d rows", count), err
 }
 
-// mayWorkOutsideTransaction reports whether a command may have failed only because it ran inside a
-// transaction, as VACUUM and COMMIT do. A command that is not supported at all just fails again.
-func mayWorkOutsideTransaction(err error) bool {
-	return errors.Is(err, dberr.ActiveTransaction) || errors.Is(err, dberr.InvalidTransactionTermination) || errors.Is(err, dberr.FeatureNotSupported)
+// setsTransactionModes reports whether a command begins with SET TRANSACTION. The transaction of a step has
+// already read the cursor by then, and must be able to write it.
+func setsTransactionModes(command string) bool {
+	statements, _ := sql.Parse(command)
+	if len(statements) == 0 {
+		return false
+	}
+	set, ok := statements[0].Stmt.(*ast.SetTransaction)
+	return ok && !set.Session
+}
+
+// inOneTransaction returns a script that runs the statements of a command in a transaction block, so that
+// an error undoes the earlier ones. It leaves a command alone that controls its own transactions.
+func inOneTransaction(command string) string {
+	statements, _ := sql.Parse(command) // Running the script reports a syntax error.
+	if len(statements) < 2 || slices.ContainsFunc(statements, beginsOrEndsTransaction) {
+		return command
+	}
+	return "BEGIN;\n" + command + "\n;COMMIT" // The command may end with a comment.
+}
+
+func beginsOrEndsTransaction(s ast.Spanned) bool {
+	t, ok := s.Stmt.(*ast.Transaction)
+	return ok && (t.Kind == ast.Begin || t.Kind == ast.Commit || t.Kind == ast.Rollback)
 }
 
 // isInterruption reports whether a command has failed through no fault of its own. A command that does
-// not get a lock has asked not to wait for it.
+// not get a lock has asked not to wait for it, and one that exceeds a limit would only do so again.
 func isInterruption(err error) bool {
-	return event.IsTemporary(err) && !errors.Is(err, dberr.LockNotAvailable)
+	return event.IsTemporary(err) && !errors.Is(err, dberr.LockNotAvailable) && !errors.Is(err, dberr.ConfigurationLimitExceeded)
 }
 
-// runAtMostOnce claims the slot, runs the command outside a transaction, and stores the outcome.
-func (j *job) runAtMostOnce(ctx context.Context, s *event.Step, p position, run *Run) error {
+// runAtMostOnce claims the slot, runs a script in a session of its own, and stores the outcome.
+func (j *job) runAtMostOnce(ctx context.Context, s *event.Step, p position, run *Run, script string) error {
 	run.Status, run.Ended, run.Message = Running, 0, ""
 	if err := j.record(ctx, s, p, run, run.Due); err != nil {
 		return err
 	}
 	limited, cancel := j.withTimeout(ctx)
 	defer cancel()
-	switch tag, err := j.runScript(limited, j.Owner, j.SearchPath, j.Command); {
+	switch tag, err := j.runScript(limited, j.Owner, j.SearchPath, script); {
 	case err == nil:
 		run.end(s.Clock(), Succeeded, tag)
 	case dberr.CodeOf(err).Safety() == dberr.Unknown:

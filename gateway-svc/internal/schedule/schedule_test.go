@@ -326,3 +326,29 @@ func TestPositionInTheFutureIsReportedAndResetByAlter(t *testing.T) {
 		}
 	})
 }
+
+func TestLastingInterruptionsAreReportedAndRetried(t *testing.T) {
+	synctest.Test(t, func(t *testing.T) {
+		w := newWorld(t, utc("2030-01-01 00:00"))
+		w.put(berlin(1, "* * * * *", "CONFLICT"))
+		w.start("a", &w.catalog)
+		stateAfter := func(d time.Duration) (state string) {
+			time.Sleep(d)
+			synctest.Wait()
+			w.locked(func() { state = w.cursors[1][3].Str() + " " + w.cursors[1][4].Str() })
+			return state + w.statuses(1)
+		}
+		if got, want := stateAfter(90*time.Second), "active []"; got != want {
+			t.Errorf("after 30 seconds of conflicts, got %q, want %q", got, want)
+		}
+		if got, want := stateAfter(time.Minute), "failing a conflict[]"; got != want {
+			t.Errorf("after 90 seconds of conflicts, got %q, want %q", got, want)
+		}
+		repaired := *w.catalog.Current().Schedule(1)
+		repaired.Command = "repaired"
+		w.put(repaired)
+		if got, want := stateAfter(20*time.Second), "active [succeeded succeeded]"; got != want {
+			t.Errorf("after the repair, got %q, want %q", got, want)
+		}
+	})
+}

@@ -118,11 +118,13 @@ func (tx *storeTx) TryLockTask(id catalog.ID) (bool, error) {
 // commandTime is how long a simulated command runs.
 const commandTime = 3 * time.Second
 
-// ExecScript runs a command. The commands VACUUM and FAIL fail.
+// ExecScript runs a command. The commands VACUUM, CONFLICT and FAIL fail.
 func (tx *storeTx) ExecScript(command string) (int64, error) {
 	switch command {
 	case "VACUUM":
 		return 0, dberr.New(dberr.ActiveTransaction, "VACUUM cannot run inside a transaction block")
+	case "CONFLICT":
+		return 0, dberr.New(dberr.SerializationFailure, "a conflict")
 	case "FAIL":
 		return 0, dberr.New(dberr.DivisionByZero, "division by zero")
 	}

@@ -12,6 +12,7 @@ func TestAsyncTriggers(t *testing.T) {
 	for name, test := range map[string]func(*testing.T, *client){
 		"net_changes": asyncNetChanges, "conditions": asyncConditions, "dead_letters": asyncDeadLetters, "cycles": asyncCycles,
 		"pauses": asyncPauses, "schema_changes": asyncSchemaChanges, "privileges": asyncPrivileges, "invalid": asyncInvalidDefinitions,
+		"oversized": asyncOversizedMessage,
 	} {
 		t.Run(name, func(t *testing.T) {
 			t.Parallel()
@@ -71,6 +72,16 @@ func asyncDeadLetters(t *testing.T, c *client) {
 	c.await(asyncState, "active")
 	c.do("DROP DEAD LETTERS OF TRIGGER note ON t")
 	c.want("SELECT count(*) "+letters, "0")
+}
+
+// A message that can never be published must not hold back the later changes.
+func asyncOversizedMessage(t *testing.T, c *client) {
+	c.do(`CREATE TOPIC q;
+		CREATE FUNCTION send() RETURNS trigger LANGUAGE plpgsql AS $$BEGIN PUBLISH TO oversized.q repeat('x', NEW.v); RETURN NULL; END$$;
+		CREATE TRIGGER send AFTER INSERT ON t FOR EACH ROW WITH (execution = async) EXECUTE FUNCTION send()`)
+	c.do("INSERT INTO t VALUES (1, 2000000), (2, 2)")
+	c.await("SELECT payload FROM TOPIC q", "xx")
+	c.want("SELECT event->'key' FROM nodedb_dead_letters WHERE schema = current_schema()", `{"id": 1}`)
 }
 
 func asyncCycles(t *testing.T, c *client) {

@@ -115,6 +115,11 @@ func TestSchedulesRun(t *testing.T) {
 		{"commits", "", "CALL in_batches()", "succeeded CALL"},
 		{"block", "", "BEGIN; INSERT INTO undone VALUES (2); ROLLBACK", "succeeded ROLLBACK"},
 		{"left_open", "", "BEGIN; INSERT INTO undone VALUES (3)", "failed the script has left a transaction open, which was rolled back"},
+		{"refused", "", "INSERT INTO undone VALUES (4); SELECT FROM undone TABLESAMPLE SYSTEM (1)", "failed TABLESAMPLE is not supported"},
+		{"isolated", "", "SET TRANSACTION ISOLATION LEVEL SERIALIZABLE; INSERT INTO undone VALUES (5); SELECT 1 / 0", "failed division by zero"},
+		{"savepoint", "", "SAVEPOINT s; INSERT INTO undone VALUES (6); ROLLBACK TO s -- comment", "succeeded COMMIT"},
+		{"read_only", "", "SET TRANSACTION READ ONLY; SELECT 1", "succeeded COMMIT"},
+		{"limited", "", "DO 'DECLARE c refcursor; BEGIN LOOP c := NULL; OPEN c FOR SELECT 1; END LOOP; END'", "failed too many open cursors in one transaction"},
 		{"pauses_itself", "", "INSERT INTO once VALUES (1); ALTER SCHEDULE pauses_itself PAUSE", "succeeded 0 rows"},
 	}
 	c.do("LISTEN ticked")

@@ -59,7 +59,7 @@ func messagesKeepTheirOrder(t *testing.T, c *client) {
 	c.do("COMMIT")
 	c.want("SELECT payload FROM TOPIC copied", "c b a")
 	c.want("PUBLISH TO jobs NULL", "23502")
-	c.want("PUBLISH TO jobs repeat('x', 1048577)", "53400")
+	c.want("PUBLISH TO jobs repeat('x', 1048577)", "54000")
 	c.want("PUBLISH TO bulk repeat('x', 1048576); SELECT 1", "1")
 	c.want("SELECT max(length(payload)) FROM TOPIC bulk", "1048576")
 }

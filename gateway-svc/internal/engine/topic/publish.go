@@ -69,7 +69,7 @@ func (w *messageWriter) add(ctx context.Context, rows *value.Batch) error {
 		row = rows.Row(row[:0], i)
 		key, size := row[0], len(row[0].Str())+len(row[1].Str())
 		if size > catalog.MaxMessageBytes {
-			return w.x.AtInputRow(i, dberr.New(dberr.ConfigurationLimitExceeded, "a message for topic \"%s\" has %d bytes, and the limit is %d",
+			return w.x.AtInputRow(i, dberr.New(dberr.ProgramLimitExceeded, "a message for topic \"%s\" has %d bytes, and the limit is %d",
 				w.maker.Coll.Name, size, catalog.MaxMessageBytes))
 		}
 		if w.bytes >= physical.MaxWriteBytes {
