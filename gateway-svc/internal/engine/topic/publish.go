@@ -30,7 +30,10 @@ func newMessageID() []byte {
 }
 
 // PlanInsert plans PUBLISH, INSERT and COPY FROM.
-func (Engine) PlanInsert(n *physical.Insert, _ *physical.Shape, _ int) physical.Node {
+func (Engine) PlanInsert(n *physical.Insert, shape *physical.Shape, rows int) physical.Node {
+	if rows != 1 { // Large messages need several requests, which must commit together.
+		shape.Writes = physical.Many
+	}
 	n.Overwrite = false
 	return &publish{n}
 }
