@@ -30,11 +30,13 @@ var OffsetTable = event.Table{
 const (
 	selectOffsets = "SELECT partition, position, resets, holder, leased_until FROM pg_nodedb_events.offsets WHERE group_id = $1"
 	lockOffset    = selectOffsets + " AND partition = $2 FOR UPDATE"
-	tryLockOffset = lockOffset + " SKIP LOCKED"
-	insertOffset  = "INSERT INTO pg_nodedb_events.offsets VALUES ($1, $2, $3, $4, '', 0)"
-	deleteOffsets = "DELETE FROM pg_nodedb_events.offsets WHERE group_id = $1"
-	leaseOffset   = "UPDATE pg_nodedb_events.offsets SET holder = $3, leased_until = $4 WHERE group_id = $1 AND partition = $2"
-	moveOffset    = `UPDATE pg_nodedb_events.offsets SET position = $3, holder = '', leased_until = 0
+	// lockFreeOffset must not lock a row that another member has leased. The lock would last until the end of
+	// the transaction, and keep that member from committing.
+	lockFreeOffset = selectOffsets + " AND partition = $2 AND (holder = $3 OR leased_until <= $4 OR leased_until > $5) FOR UPDATE SKIP LOCKED"
+	insertOffset   = "INSERT INTO pg_nodedb_events.offsets VALUES ($1, $2, $3, $4, '', 0)"
+	deleteOffsets  = "DELETE FROM pg_nodedb_events.offsets WHERE group_id = $1"
+	leaseOffset    = "UPDATE pg_nodedb_events.offsets SET holder = $3, leased_until = $4 WHERE group_id = $1 AND partition = $2"
+	moveOffset     = `UPDATE pg_nodedb_events.offsets SET position = $3, holder = '', leased_until = 0
 		WHERE group_id = $1 AND partition = $2 AND position = $4 AND resets = $5`
 )
 
@@ -45,6 +47,18 @@ type offset struct {
 	resets      uint32
 	holder      string
 	leasedUntil time.Time
+}
+
+// latestLeaseEnd returns the time after which no valid lease of a group ends. A later end was written by a
+// gateway whose clock was ahead, and honoring it would stop the partition for as long as that clock was wrong.
+func latestLeaseEnd(g *catalog.Group, now time.Time) time.Time {
+	const clockSkew = time.Minute
+	return now.Add(g.Lease + clockSkew)
+}
+
+// isLeased reports whether a member has a valid lease on the partition.
+func (o *offset) isLeased(g *catalog.Group, now time.Time) bool {
+	return o.holder != "" && now.Before(o.leasedUntil) && !o.leasedUntil.After(latestLeaseEnd(g, now))
 }
 
 func bigint[N ~int64 | ~uint32](n N) value.Value { return value.NewInt(value.Int8, int64(n)) }

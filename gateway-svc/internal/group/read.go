@@ -51,10 +51,10 @@ type Batch struct {
 }
 
 const (
-	// An offset moves past events that its partition skips once they span skipInterval or number
-	// skipRecords. That keeps a quiet partition from being lost and from scanning the same records forever,
-	// at the cost of few writes.
-	skipInterval = time.Minute
+	// SkipInterval limits how long an offset stays before events that its partition skips. A read moves it
+	// past them once it is that old, or they number skipRecords. That keeps a quiet partition from being lost
+	// and from scanning the same records forever, at the cost of few writes.
+	SkipInterval = time.Minute
 	skipRecords  = 1000
 	// The end of another member's lease wakes nobody, so a waiting read looks again with these delays.
 	minRecheck, maxRecheck = 2 * time.Millisecond, 500 * time.Millisecond
@@ -180,7 +180,7 @@ func (r *round) freePartitions() (free []*candidate, err error) {
 				return nil, errMoved(r.Group, o.partition)
 			}
 			c.next, c.locked = earlier.To, true
-		} else if !r.mayTake(o) {
+		} else if o.holder != r.Session && o.isLeased(r.Group, clock.Now()) {
 			r.contended = true
 			continue
 		}
@@ -190,20 +190,18 @@ func (r *round) freePartitions() (free []*candidate, err error) {
 	return free, nil
 }
 
-func (r *round) mayTake(o offset) bool {
-	return o.holder == "" || o.holder == r.Session || !clock.Now().Before(o.leasedUntil)
-}
-
 // lock locks the row of a partition, or marks it as busy if another member has locked or leased it.
 func (r *round) lock(c *candidate) error {
 	if c.locked {
 		return nil
 	}
-	now, err := queryOffsets(r.Tx, tryLockOffset, bigint(r.Group.ID), integer(c.partition))
+	at := clock.Now()
+	now, err := queryOffsets(r.Tx, lockFreeOffset, bigint(r.Group.ID), integer(c.partition),
+		bytea(r.Session), bigint(at.UnixMicro()), bigint(latestLeaseEnd(r.Group, at).UnixMicro()))
 	if err != nil {
 		return err
 	}
-	if c.locked = len(now) == 1 && r.mayTake(now[0]) && now[0].resets == c.resets; !c.locked {
+	if c.locked = len(now) == 1 && now[0].resets == c.resets; !c.locked {
 		c.busy, r.contended = true, true
 	} else if now[0].position != c.position { // Another member has committed since the row was read.
 		c.position, c.next = now[0].position, r.Source.firstAfter(now[0].position)
@@ -302,5 +300,5 @@ func (r *round) take(c *candidate, end change.Position) error {
 // shouldSkipTo reports whether a partition without events should move to end.
 func (c *candidate) shouldSkipTo(end change.Position) bool {
 	span := tso.Time(end.Timestamp()).Sub(tso.Time(c.next.Timestamp()))
-	return end > c.next && (!c.next.IsEnd() || c.scanned >= skipRecords || c.scanned > 0 && span >= skipInterval)
+	return end > c.next && (!c.next.IsEnd() || c.scanned >= skipRecords || c.scanned > 0 && span >= SkipInterval)
 }

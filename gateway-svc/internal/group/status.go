@@ -54,7 +54,7 @@ func Statuses(ctx context.Context, query Querier, log Log, g *catalog.Group, sou
 		if o.position = source.firstAfter(o.position); o.position.Timestamp() != 0 {
 			s.Offset = tso.Time(o.position.Timestamp())
 		}
-		if s.State = Idle; o.holder != "" && now.Before(o.leasedUntil) {
+		if s.State = Idle; o.isLeased(g, now) {
 			s.State, s.LeasedUntil = Leased, o.leasedUntil
 		}
 		if feed.IsSnapshot(o.position) {
