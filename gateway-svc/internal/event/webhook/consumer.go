@@ -13,6 +13,7 @@ import (
 	"nodedb.internal/gateway-svc/internal/event"
 	"nodedb.internal/gateway-svc/internal/event/alert"
 	"nodedb.internal/gateway-svc/internal/event/deadletter"
+	"nodedb.internal/gateway-svc/internal/group"
 	"nodedb.internal/services/base/backoff"
 	"nodedb.internal/services/base/panics"
 	"nodedb.internal/services/schema/catalog"
@@ -103,6 +104,8 @@ type consumer struct {
 	singles int
 	// repeatAt is when firing alerts are next sent to Alertmanager. It is zero before the first step.
 	repeatAt time.Time
+	// rechecked is set once a further read has been scheduled after the last change in the logs.
+	rechecked bool
 }
 
 // request is the part of a batch that belongs to one partition.
@@ -147,15 +150,34 @@ func (c *consumer) step(ctx context.Context, s *event.Step) (event.Next, error) 
 		return c.deliver(ctx, s, &b)
 	}
 	c.singles = 0
-	next := event.Next{Wait: func(ctx context.Context) error { return c.Feed.Await(ctx, c.source.logs, began) }}
+	next := c.waitForChanges(began)
 	if c.group.Webhook.Format == catalog.AlertmanagerFormat && c.source.alert != nil && !s.Standby {
 		next.After, err = c.repeatFiring(ctx, s)
 	}
 	return next, err
 }
 
+// waitForChanges returns when to read again after a read that began at a timestamp has found no events.
+//
+// The read may have left offsets before recent changes that their partitions skip. One later read moves
+// them on. Otherwise the webhook of a quiet source would be lost when those changes are trimmed.
+func (c *consumer) waitForChanges(began uint64) event.Next {
+	next := event.Next{Wait: func(ctx context.Context) error {
+		err := c.Feed.Await(ctx, c.source.logs, began)
+		if err == nil {
+			c.rechecked = false // The next step starts only after this function has returned.
+		}
+		return err
+	}}
+	if !c.rechecked {
+		next.After, c.rechecked = 2*group.SkipInterval, true
+	}
+	return next
+}
+
 // deliver posts a batch, and then moves the offsets of the partitions that need no further attempt.
 func (c *consumer) deliver(ctx context.Context, s *event.Step, b *batch) (event.Next, error) {
+	c.rechecked = false
 	requests := c.postByPartition(ctx, b.events)
 	if ctx.Err() != nil {
 		return event.Next{}, ctx.Err()
