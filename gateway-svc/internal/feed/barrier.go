@@ -8,6 +8,15 @@ import (
 	"nodedb.internal/services/schema/change"
 )
 
+// CurrentCatalog returns the committed catalog once it has all DDL that affects readers and has committed
+// before the call.
+func (f *Feed) CurrentCatalog(ctx context.Context) (*catalog.Snapshot, error) {
+	if _, err := f.beginRead(ctx, change.Beginning, 0); err != nil {
+		return nil, err
+	}
+	return f.deps.Catalog.Current().Committed(), nil
+}
+
 // syncCatalog waits until this gateway's committed catalog has all DDL that affects readers and has
 // committed up to ts.
 //

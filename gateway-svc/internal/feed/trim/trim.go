@@ -106,7 +106,11 @@ func (t *Trimmer) trimTopic(ctx context.Context, id catalog.ID, now time.Time) e
 }
 
 func (t *Trimmer) trimTable(ctx context.Context, table catalog.ID, now time.Time) error {
-	snap := t.Catalog.Current().Committed()
+	// In a stale catalog, a log that a new stream has reopened would look exhausted, and would be emptied.
+	snap, err := t.Feed.CurrentCatalog(ctx)
+	if err != nil {
+		return err
+	}
 	l := snap.ChangeLogOf(table)
 	if l == nil {
 		return nil
