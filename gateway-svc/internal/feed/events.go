@@ -34,7 +34,7 @@ type EventRequest struct {
 	UpTo  uint64
 	Limit int
 	// Keep selects rows and messages by their position and the hash of their partition key, unless it is
-	// nil. It is not called for markers.
+	// nil. It is also called for each marker, which is returned regardless of the result.
 	Keep func(p change.Position, hash uint32) bool
 	// Strict makes the read fail if After is before the start of the source. A client that presents such a
 	// position has missed the changes in between.
@@ -99,15 +99,15 @@ func (f *Feed) Earliest(ctx context.Context, source catalog.ID) (change.Position
 	snap := f.deps.Catalog.Current().Committed()
 	stream := snap.Stream(source)
 	if stream == nil {
-		return f.earliest(ctx, []catalog.ID{source}, 0, now)
+		return f.earliest(ctx, []catalog.ID{source}, now)
 	}
-	var logs []catalog.ID
+	logs := logsByStart{}
 	for _, t := range stream.Tables {
 		if l := snap.ChangeLogOf(t.Table); l != nil {
-			logs = append(logs, l.ID)
+			logs[t.Start] = append(logs[t.Start], l.ID)
 		}
 	}
-	return f.earliest(ctx, logs, max(stream.Start, 1)-1, now)
+	return f.earliestOfSource(ctx, logs, max(stream.Start, 1)-1, now)
 }
 
 // eventRead is the state of one call of ReadEvents.
@@ -172,7 +172,14 @@ func (r *eventRead) findStart(ctx context.Context) (err error) {
 	start := max(sel.Start, 1) - 1
 	switch {
 	case after == change.Beginning:
-		r.scanned, err = r.f.earliest(ctx, sel.Logs(), start, r.req.UpTo)
+		logs := logsByStart{}
+		if sel.Topic != nil {
+			logs[0] = sel.Logs()
+		}
+		for _, t := range sel.Tables {
+			logs[t.Start] = append(logs[t.Start], t.Log.ID)
+		}
+		r.scanned, err = r.f.earliestOfSource(ctx, logs, start, r.req.UpTo)
 	case after < change.End(start) && r.req.Strict:
 		return errLost("The position is older than the change stream, or than the capture of the table's changes.")
 	default:
@@ -245,7 +252,7 @@ func (r *eventRead) presentAll(ctx context.Context, changes []Change) error {
 			if full = r.isFull(); full {
 				return nil
 			}
-			if ch.Op.IsMarker() || r.req.Keep == nil || r.req.Keep(ch.Position, ch.Hash) {
+			if r.req.Keep == nil || r.req.Keep(ch.Position, ch.Hash) || ch.Op.IsMarker() {
 				row, err := r.presenter.present(c, ch)
 				if err != nil {
 					return err

@@ -147,9 +147,28 @@ func (s *logScan) layoutOfRecord(r *change.Record) (*Layout, error) {
 	return nil, errLost("The definition of the table at that time has been discarded.")
 }
 
-// earliest returns the first position, but not before floor, after which all changes of some logs exist.
-func (f *Feed) earliest(ctx context.Context, logs []catalog.ID, floor, upTo uint64) (change.Position, error) {
-	index := f.currentLogs()
+// logsByStart groups the logs of a source by the first timestamp at which it needs their changes.
+type logsByStart map[uint64][]catalog.ID
+
+// earliestOfSource returns the first position, but not before floor, after which all events of a source exist.
+// What a log has lost before its table joined a stream does not count, because it would hide the older events
+// of the other tables.
+func (f *Feed) earliestOfSource(ctx context.Context, all logsByStart, floor, upTo uint64) (change.Position, error) {
+	for start, logs := range all {
+		p, err := f.earliest(ctx, logs, upTo)
+		if err != nil {
+			return "", err
+		}
+		if p.Timestamp() >= start {
+			floor = max(floor, p.Timestamp())
+		}
+	}
+	return change.End(min(floor, upTo)), nil
+}
+
+// earliest returns the first position after which all changes of some logs exist.
+func (f *Feed) earliest(ctx context.Context, logs []catalog.ID, upTo uint64) (change.Position, error) {
+	index, floor := f.currentLogs(), uint64(0)
 	for _, id := range logs {
 		if l := index.byID[id]; l != nil {
 			floor = max(floor, l.Forgotten)

@@ -50,7 +50,7 @@ func (f *Feed) Read(ctx context.Context, req Request) (*Batch, error) {
 
 func (f *Feed) readBatch(ctx context.Context, req Request) (_ *Batch, err error) {
 	if req.After == change.Beginning {
-		if req.After, err = f.earliest(ctx, req.Logs, 0, req.UpTo); err != nil {
+		if req.After, err = f.earliest(ctx, req.Logs, req.UpTo); err != nil {
 			return nil, err
 		}
 	}
