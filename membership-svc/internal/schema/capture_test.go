@@ -218,6 +218,18 @@ func TestTrimmingDiscardsOnlyHistoryThatNoChangeNeeds(t *testing.T) {
 	f.wantHistory("")
 }
 
+// A consumer group of a table that never changes stays just before the start of its stream.
+func TestTrimmingAnEarlierCaptureKeepsTheStartOfTheNext(t *testing.T) {
+	f := newCaptureFixture(t)
+	f.commit(10, f.createStream("s"))
+	f.commit(20, f.dropStream("s"))
+	f.commit(30, f.createStream("s"))
+	f.trim(99)
+	if f.wantHistory("start@30"); f.log().Forgotten != 29 {
+		t.Errorf("the history is forgotten up to %d, want 29", f.log().Forgotten)
+	}
+}
+
 func TestTheHistoryOfALogIsLimited(t *testing.T) {
 	f := newCaptureFixture(t)
 	f.commit(1, f.createStream("s"))

@@ -70,9 +70,13 @@ func excessMarkers(l *catalog.ChangeLog) int {
 // putChangeLog stores the next revision of a log's record, of which l is a copy. It discards the given number of
 // old markers, and the layouts and types that no remaining marker needs.
 func (b *changeBuilder) putChangeLog(l *catalog.ChangeLog, discard int) {
-	if l.Markers = slices.Clone(l.Markers[discard:]); discard > 0 {
-		l.Forgotten = l.Markers[0].At
+	if discard > 0 {
+		first := l.Markers[discard]
+		if l.Forgotten = first.At; first.Kind == catalog.StartMarker { // A reader that has seen nothing yet stands just before it.
+			l.Forgotten = max(first.At-1, l.Markers[discard-1].At)
+		}
 	}
+	l.Markers = slices.Clone(l.Markers[discard:])
 	var layouts []*catalog.Collection
 	for i := range l.Markers {
 		m := &l.Markers[i]
