@@ -113,7 +113,7 @@ func (s *Set) follow(ctx context.Context, sub *subscription, b *Batch) (err erro
 		caughtUp bool
 	}
 	for err == nil {
-		if len(b.Events) > 0 || b.CaughtUp && !sent.caughtUp || b.Position != sent.position && time.Since(sent.at) > progressInterval {
+		if len(b.Events) > 0 || b.CaughtUp && !sent.caughtUp || b.Position != sent.position && time.Since(sent.at) >= progressInterval {
 			sent.at, sent.position, sent.caughtUp = time.Now(), b.Position, b.CaughtUp
 			s.post(&Delivery{Subscription: sub.id, Mode: sub.mode, Batch: b})
 			select {
@@ -122,7 +122,13 @@ func (s *Set) follow(ctx context.Context, sub *subscription, b *Batch) (err erro
 				return ctx.Err()
 			}
 		}
-		if err = sub.reader.Wait(ctx); err == nil {
+		waiting, cancel := ctx, func() {}
+		if b.Position != sent.position { // The client must learn the position even if no further change arrives.
+			waiting, cancel = context.WithDeadline(ctx, sent.at.Add(progressInterval))
+		}
+		_ = sub.reader.Wait(waiting) // It fails only because the context has ended.
+		cancel()
+		if err = ctx.Err(); err == nil {
 			b, err = sub.reader.Read(ctx)
 		}
 	}

@@ -18,7 +18,7 @@ import (
 )
 
 // fakeLog is a gateway with one log, which answers every LIVE SELECT. Event n has the position n and the
-// timestamp n+1.
+// timestamp n+1. An empty payload stands for a change that the query's filter skips.
 type fakeLog struct {
 	rpcclient.Gateway
 
@@ -47,9 +47,10 @@ func (g *fakeLog) Execute(_ context.Context, req *rpcclient.GatewayRequest, sink
 	after, _ := strconv.Atoi(req.Live.After)
 	end := min(after+req.Live.Limit, len(g.payloads))
 	b := value.NewBatch([]value.Type{text, text}, end-after)
-	for ; after+b.N < end; b.N++ {
-		b.Cols[0].Append(value.NewString(value.Text, strconv.Itoa(after+b.N+1)))
-		b.Cols[1].Append(value.NewString(value.Text, g.payloads[after+b.N]))
+	for i := after; i < end; i++ {
+		if g.payloads[i] != "" {
+			b.AppendRow([]value.Value{value.NewText(strconv.Itoa(i + 1)), value.NewText(g.payloads[i])})
+		}
 	}
 	sink.Batch(b)
 	if g.failures > 0 {
@@ -171,6 +172,26 @@ func TestIdleSubscribersShareOneWait(t *testing.T) {
 		}
 		if f.log.reads != 100 || f.log.mostWait != 1 {
 			f.Errorf("got %d reads and %d concurrent waits, want 100 and 1", f.log.reads, f.log.mostWait)
+		}
+	})
+}
+
+// A client that resumed before a skipped change would be lost once that change has been trimmed.
+func TestPositionAfterSkippedChangeIsReported(t *testing.T) {
+	inFakeTime(t, func(f fixture) {
+		s := f.subscribe(1)
+		f.want(s, 1, 0)
+		f.log.add("")
+		var positions []string
+		for range 3 {
+			time.Sleep(time.Hour)
+			s.Deliver(func(d *Delivery) error {
+				positions = append(positions, d.Batch.Position)
+				return nil
+			})
+		}
+		if !slices.Equal(positions, []string{"1"}) {
+			f.Errorf("the client got the positions %v, want only 1", positions)
 		}
 	})
 }
