@@ -44,6 +44,18 @@ func readCommits(ctx context.Context, f *feed.Feed, logs []catalog.ID, after, up
 	return nil, errRebuild
 }
 
+// awaitCommits waits until every commit to the logs up to the timestamp upTo has been applied. All further
+// commits get a higher timestamp.
+func awaitCommits(ctx context.Context, f *feed.Feed, logs []catalog.ID, upTo uint64) error {
+	for req := (feed.Request{Logs: logs, After: feed.At(upTo - 1), UpTo: upTo}); ; {
+		batch, err := f.Read(ctx, req)
+		if err != nil || batch.CaughtUp {
+			return err
+		}
+		req.After = batch.Next
+	}
+}
+
 // delta is the net effect of some commits on a table. An updated row is both lost and gained.
 type delta struct{ lost, gained [][]value.Value }
 

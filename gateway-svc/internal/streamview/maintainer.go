@@ -217,6 +217,13 @@ func (m *Maintainer) rebuild(ctx context.Context, s *event.Step, v *view, seen *
 		if u.cursor.At, err = m.deps.Feed.Now(ctx); err != nil {
 			return err
 		}
+		// A scan of a time series has no timestamp, so it would miss the commits below this one that are
+		// still under way, and no later step would read their records.
+		if u.view.series {
+			if err := awaitCommits(ctx, m.deps.Feed, u.view.logs, u.cursor.At); err != nil {
+				return err
+			}
+		}
 		rebuilt = true
 		return u.rebuild()
 	})

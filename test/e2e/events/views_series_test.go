@@ -3,6 +3,8 @@ package events
 import (
 	"fmt"
 	"strings"
+	"sync"
+	"sync/atomic"
 	"testing"
 )
 
@@ -11,6 +13,7 @@ func TestContinuousAggregates(t *testing.T) {
 	for name, test := range map[string]func(*client){
 		"follow writes and deletes":          aggregatesFollowWrites,
 		"include rows that race a refresh":   aggregatesIncludeRacingRows,
+		"include rows that race a rebuild":   aggregatesIncludeRowsThatRaceARebuild,
 		"handle days that overlap":           aggregatesHandleOverlappingDays,
 		"keep the buckets that have expired": aggregatesKeepExpiredBuckets,
 	} {
@@ -61,6 +64,32 @@ func aggregatesHandleOverlappingDays(c *client) {
 		after := c.createStreamingView(fmt.Sprint("v", i), "SELECT time_bucket('"+width+"', time, 'America/St_Johns'), count(*) FROM cpu GROUP BY 1")
 		for _, at := range []string{"11-01 02:30:30", "11-01 03:00", "11-01 12:00", "10-31 12:00", "11-20 00:00", "10-02 00:00"} {
 			after(fmt.Sprintf("INSERT INTO cpu VALUES ('2009-%sZ', '%s', 1)", at, width))
+		}
+	}
+}
+
+// A commit can have a timestamp below that of a rebuild, and still be invisible when the rebuild begins.
+func aggregatesIncludeRowsThatRaceARebuild(c *client) {
+	c.do(aggregatedSeries)
+	const query = "SELECT time_bucket('1 hour', time), count(*) FROM cpu GROUP BY 1"
+	c.createStreamingView("v", query)
+	writers := []*client{c.as("none"), c.as("none"), c.as("none"), c.as("none")}
+	var hour atomic.Int32
+	for round := range 8 {
+		var rebuilt atomic.Bool
+		var writing sync.WaitGroup
+		for _, w := range writers {
+			writing.Go(func() {
+				for n := 0; n < 8 && !rebuilt.Load(); n++ { // Each row has its own bucket, so no later write repairs it.
+					w.want(fmt.Sprintf("INSERT INTO cpu VALUES (timestamptz '2024-01-01Z' + interval '%d hours', 'h%[1]d', 1)", hour.Add(2)), "")
+				}
+			})
+		}
+		c.want("REFRESH MATERIALIZED VIEW v REBUILD", "")
+		rebuilt.Store(true)
+		writing.Wait()
+		if err := c.compareView("v", query); err != nil {
+			c.t.Fatalf("round %d: %v", round, err)
 		}
 	}
 }
