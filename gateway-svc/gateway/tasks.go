@@ -44,6 +44,7 @@ func taskSources(d taskDeps) []event.Source {
 		retention.TableSource(d.env.Catalog().Current),
 		schedule.Source(d.env.Registries(), d.server.RunScript, d.env.Metrics()),
 		views.Source(),
+		views.CleanupSource(),
 		group.Tasks{Registries: d.env.Registries(), Query: d.runner.Query, HoldSnapshot: d.feeds.HoldSnapshot}.Source(),
 	}
 }

@@ -11,9 +11,10 @@ import (
 )
 
 // entryTable has an entry for each result row of a view without groups, and for each group of a view with
-// groups. A state is a sequence of values in the encoding of value.AppendValue.
+// groups. A state is a sequence of values in the encoding of value.AppendValue. The table has no TaskColumn,
+// because the entries of a dropped view are deleted in the background.
 var entryTable = event.Table{
-	Name: "view_rows", TaskColumn: "task",
+	Name:    "view_rows",
 	Columns: "task bigint, key bytea, row_id bigint NOT NULL, state bytea NOT NULL, PRIMARY KEY (task, key)",
 }
 

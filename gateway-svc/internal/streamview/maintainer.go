@@ -41,8 +41,8 @@ type Deps struct {
 
 // Maintainer keeps the streaming views of a cluster up to date.
 type Maintainer struct {
-	deps                          Deps
-	changes, recomputed, rebuilds prometheus.Counter
+	deps                                   Deps
+	changes, recomputed, rebuilds, cleaned prometheus.Counter
 
 	mu       sync.Mutex
 	released map[catalog.ID]release // by continuous aggregate
@@ -62,6 +62,7 @@ func New(deps Deps) *Maintainer {
 		changes:    counter("nodedb_events_view_changes_total", "Changes that this gateway has applied to streaming materialized views."),
 		recomputed: counter("nodedb_events_view_recomputed_groups_total", "Groups of streaming materialized views that this gateway has recomputed from their tables."),
 		rebuilds:   counter("nodedb_events_view_rebuilds_total", "Rebuilds of streaming materialized views that this gateway has completed."),
+		cleaned:    counter("nodedb_events_view_cleaned_rows_total", "Rows of state that this gateway has deleted after their streaming materialized view was dropped."),
 	}
 }
 

@@ -7,6 +7,7 @@ import (
 	"net/http"
 	"os/exec"
 	"regexp"
+	"slices"
 	"strings"
 	"sync"
 	"sync/atomic"
@@ -16,6 +17,7 @@ import (
 	"nodedb.internal/embedded"
 	"nodedb.internal/services/process"
 	"nodedb.internal/services/testkit/length"
+	"nodedb.internal/storage-svc/storage"
 	"nodedb.internal/test/cluster"
 )
 
@@ -30,11 +32,13 @@ const taskObjects = `
 	CREATE MATERIALIZED VIEW tk_counts STREAMING AS SELECT id % 3 AS class, count(*) FROM tk_orders GROUP BY 1`
 
 // startProcess starts a database whose shutdown report the test can read. Its budgets allow for a busy machine.
-func startProcess(t *testing.T, dir string) (*process.Process, string) {
+func startProcess(t *testing.T, dir string, cfg storage.Config) (*process.Process, string) {
 	t.Helper()
 	const password = "sesame"
+	store := storage.New(cfg)
 	s := embedded.New(embedded.Config{Listen: "127.0.0.1:0", Password: password, Shards: 2})
-	p, err := process.Start(process.Options{Name: "nodedb", DataDir: dir, Budget: 10 * time.Second, LeaveBudget: 4 * time.Second}, s.All...)
+	s.All[slices.IndexFunc(s.All, func(v process.Service) bool { return v.Name() == store.Name() })] = store
+	p, err := process.Start(process.Options{Name: "nodedb", DataDir: dir, Metrics: "127.0.0.1:0", Budget: 10 * time.Second, LeaveBudget: 4 * time.Second}, s.All...)
 	if err != nil {
 		t.Fatal(err)
 	}
@@ -59,7 +63,7 @@ func TestShutdownUnderLoadKeepsAllPositions(t *testing.T) {
 	length.Long(t)
 	t.Parallel()
 	dir := t.TempDir()
-	p, dsn := startProcess(t, dir)
+	p, dsn := startProcess(t, dir, storage.DefaultConfig())
 	c := connect(t, dsn)
 	c.do(taskObjects)
 	c.do(`CREATE TABLE tk_ticks (id int); CREATE SEQUENCE tk_began;
@@ -106,7 +110,7 @@ func TestShutdownUnderLoadKeepsAllPositions(t *testing.T) {
 		t.Errorf("the shutdown was not clean: %s", report.JSON())
 	}
 
-	_, dsn = startProcess(t, dir)
+	_, dsn = startProcess(t, dir, storage.DefaultConfig())
 	c = connect(t, dsn)
 	c.do("DROP SCHEDULE endless; ALTER SCHEDULE tick PAUSE")
 	c.want(fmt.Sprintf("SELECT count(*) BETWEEN %d AND %d FROM tk_orders", acknowledged.Load(), next.Load()), "t")
@@ -126,6 +130,23 @@ func TestShutdownUnderLoadKeepsAllPositions(t *testing.T) {
 	c.want("SELECT count(*) FROM nodedb_tasks WHERE state NOT IN ('active', 'paused')", "0")
 }
 
+// readMetric returns the value of a counter of the process that serves its metrics at addr.
+func readMetric(t *testing.T, addr, name string) (n int) {
+	t.Helper()
+	resp, err := http.Get("http://" + addr + "/metrics")
+	if err != nil {
+		t.Fatal(err)
+	}
+	defer resp.Body.Close()
+	text, _ := io.ReadAll(resp.Body)
+	found := regexp.MustCompile(`(?m)^` + regexp.QuoteMeta(name) + ` (\d+)`).FindSubmatch(text)
+	if found == nil {
+		t.Fatalf("there is no metric %s", name)
+	}
+	fmt.Sscan(string(found[1]), &n)
+	return n
+}
+
 // Once the tasks have caught up, they write nothing to any shard, although a retention policy runs a step
 // every second.
 func TestIdleTasksWriteNothing(t *testing.T) {
@@ -135,21 +156,7 @@ func TestIdleTasksWriteNothing(t *testing.T) {
 	if db.Embedded() == nil {
 		t.Skip("reads the metrics of a single process")
 	}
-	metric := func(name string) (n int) {
-		t.Helper()
-		resp, err := http.Get("http://" + db.Embedded().MetricsAddr() + "/metrics")
-		if err != nil {
-			t.Fatal(err)
-		}
-		defer resp.Body.Close()
-		text, _ := io.ReadAll(resp.Body)
-		found := regexp.MustCompile(`(?m)^` + regexp.QuoteMeta(name) + ` (\d+)`).FindSubmatch(text)
-		if found == nil {
-			t.Fatalf("there is no metric %s", name)
-		}
-		fmt.Sscan(string(found[1]), &n)
-		return n
-	}
+	metric := func(name string) int { return readMetric(t, db.Embedded().MetricsAddr(), name) }
 	awaitSteps := func(n int) {
 		const steps = `nodedb_events_steps_total{kind="table_retention",outcome="done"}`
 		for goal, begin := metric(steps)+n, time.Now(); metric(steps) < goal; time.Sleep(50 * time.Millisecond) {
