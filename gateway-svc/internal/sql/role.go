@@ -352,7 +352,11 @@ func (p *parser) grantTarget(g *ast.Grant) {
 			object(ast.PropertyGraph, 0)
 			return
 		}
-		p.acceptCollection()
+		if p.isWord(0, "topic") && p.peek(1).isColID() {
+			p.next()
+		} else {
+			p.acceptCollection()
+		}
 		object("TABLE", 0)
 	}
 }

@@ -326,6 +326,11 @@ func (p *parser) parseShow() ast.Stmt {
 	if s := p.showReactions(); s != nil {
 		return s
 	}
+	if p.isWord(0, "retention") && p.isWord(1, "policies") {
+		p.next()
+		p.next()
+		return selectSystemView("nodedb_retention_policies")
+	}
 	if s := p.showAudit(at); s != nil {
 		return s
 	}

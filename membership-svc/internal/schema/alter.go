@@ -219,6 +219,9 @@ func (b *changeBuilder) prepareAction(n *catalog.Collection, a *catalog.Action) 
 		if err := relationName(b.s, n.Schema, a.RenameTo); err != nil {
 			return err
 		}
+		if err := checkTopicName(b.s, n, n.Schema, a.RenameTo); err != nil {
+			return err
+		}
 	case a.RenameIndex != nil:
 		if err := relationName(b.s, n.Schema, a.RenameIndex.To); err != nil {
 			return err

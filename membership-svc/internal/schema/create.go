@@ -27,6 +27,9 @@ func (b *changeBuilder) createCollection(x *catalog.CreateCollection) error {
 		}
 		return err
 	}
+	if err := checkTopicName(b.s, c, c.Schema, c.Name); err != nil {
+		return err
+	}
 	c.ID, c.Origin, c.Life, c.Closed = b.allocateID(), 0, catalog.InUse, false
 	c.Log = 0 // trackChangeLogs gives it a new one if it needs one.
 	if !c.Engine.Known() {

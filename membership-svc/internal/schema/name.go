@@ -55,6 +55,16 @@ func relationName(s *metagroup.State, schema, name string) error {
 	return nil
 }
 
+// checkTopicName returns an error if c is a topic and a change stream has the name that c is to get.
+// Consumer groups could not tell the two apart, and a restore would fail to create the stream.
+func checkTopicName(s *metagroup.State, c *catalog.Collection, schema, name string) error {
+	if c.IsTopic() && s.Catalog.StreamNamed(schema, name) != nil {
+		return dberr.New(dberr.DuplicateObject, "change stream \"%s\" already exists", name).
+			WithDetail("A topic cannot have the same name as a change stream in its schema.")
+	}
+	return nil
+}
+
 // chooseColumnName generates the name table_column_suffix as PostgreSQL does, truncating the longer of the
 // two names.
 func chooseColumnName(table, column, suffix string, taken func(string) bool) string {

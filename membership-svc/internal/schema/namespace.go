@@ -127,6 +127,9 @@ func (b *changeBuilder) moveCollection(x *catalog.MoveCollection) error {
 			return err
 		}
 		c := b.s.Catalog.Collection(id)
+		if err := checkTopicName(b.s, c, x.Schema, c.Name); err != nil {
+			return err
+		}
 		names := []string{c.Name, c.PrimaryKeyName}
 		for i := range c.Indexes {
 			names = append(names, c.Indexes[i].Name)

@@ -126,6 +126,21 @@ func topicDefinitions(t *testing.T, c *client) {
 	c.want("SELECT payload FROM TOPIC moved.moving", "there")
 	c.do("CREATE CONSUMER GROUP g ON moved.moving; DROP SCHEMA moved CASCADE")
 	c.want("CREATE TOPIC jobs", "42P07")
+	// Consumer groups name streams and topics alike, so the two cannot share a name.
+	c.do(`CREATE TABLE followed (id int); CREATE CHANGE STREAM taken ON followed;
+		CREATE SCHEMA aside; CREATE TOPIC aside.taken; CREATE CHANGE STREAM aside.jobs ON followed`)
+	for _, sql := range []string{
+		"CREATE TOPIC taken", "ALTER TOPIC jobs RENAME TO taken", "ALTER TOPIC jobs SET SCHEMA aside",
+		"CREATE CHANGE STREAM jobs ON followed", "ALTER CHANGE STREAM taken RENAME TO jobs", "ALTER CHANGE STREAM taken SET SCHEMA aside",
+	} {
+		c.want("BEGIN; "+sql, "42710")
+		c.do("ROLLBACK")
+	}
+	c.do("DROP SCHEMA aside CASCADE; CREATE TABLE taken (id int); CREATE TABLE topic (id int); GRANT SELECT ON topic TO PUBLIC")
+	c.want("GRANT INSERT ON TOPIC jobs TO PUBLIC; REVOKE INSERT ON TOPIC jobs FROM PUBLIC", "")
+	if got := c.ask("SHOW RETENTION POLICIES"); !strings.Contains(got, "topic_definitions jobs retention 2 days") {
+		t.Errorf("SHOW RETENTION POLICIES returns %q", got)
+	}
 	c.want("CREATE TOPIC bad WITH (fillfactor = 50)", "22023")
 	c.want("ALTER TOPIC jobs SET (retention = '7')", "22023")
 	c.do("BEGIN; CREATE TOPIC undone; PUBLISH TO undone 'x'; DROP TOPIC jobs; ROLLBACK")
