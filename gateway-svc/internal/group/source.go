@@ -64,9 +64,9 @@ func (s *Source) Group(snap *catalog.Snapshot, name string) (*catalog.Group, err
 }
 
 // CheckMember fails unless a role may use a group. The group shows what its owner may see, so the role
-// must have the owner's privileges.
+// must have the owner's privileges. pg_own_all_objects is not enough, because row policies run as the owner.
 func CheckMember(rights *security.Snapshot, role *security.Role, g *catalog.Group) error {
-	if rights.Owns(role, g.Owner) {
+	if rights.ActsAs(role, g.Owner) {
 		return nil
 	}
 	return dberr.New(dberr.InsufficientPrivilege, "permission denied for consumer group %s", g.Name).

@@ -29,13 +29,14 @@ type groupSession interface {
 // consumerGroups generates the rows of nodedb_consumer_groups, one for each partition of the groups that the
 // current user can use.
 func consumerGroups(m *rowGenerator) error {
-	session, ok := m.objects().s.(groupSession)
+	o := m.objects()
+	session, ok := o.s.(groupSession)
 	if !ok {
 		return nil
 	}
 	for _, g := range catalog.Groups.All(m.v.Snapshot) {
 		source := consumer.SourceOf(m.v.Snapshot, g.Source)
-		if source == nil || !m.actsAsOwner(g.Owner) || !m.mayMatch("name", g.Name) || !m.mayMatch("source", source.Name) {
+		if source == nil || consumer.CheckMember(o.privilegeSnapshot(), o.currentRole(), g) != nil || !m.mayMatch("name", g.Name) || !m.mayMatch("source", source.Name) {
 			continue
 		}
 		partitions, err := session.GroupStatuses(m.v.C.Context, g)

@@ -160,6 +160,15 @@ func (j *Authorizer) MustOwn(owner, kind, name string) error {
 	return permissionError("must be owner of %s %s", kind, name)
 }
 
+// mustActAs is like MustOwn for an object that runs code as its owner. Membership in pg_own_all_objects is
+// not enough, because its members could otherwise run their own code as a superuser.
+func (j *Authorizer) mustActAs(owner, kind, name string) error {
+	if j.rights.ActsAs(j.role, owner) {
+		return nil
+	}
+	return permissionError("must be owner of %s %s", kind, name)
+}
+
 // hasAnyPrivilege reports whether the client has at least one of the privileges.
 func (j *Authorizer) hasAnyPrivilege(some catalog.Privileges, o catalog.Object, owner string) bool {
 	return j.isSuperuser() || j.rights.Privileges(j.role, o, owner)&some != 0

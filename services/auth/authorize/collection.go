@@ -137,9 +137,13 @@ func (j *Authorizer) authorizeAction(c *catalog.Collection, a *catalog.Action) e
 	case a.AddForeignKey != nil:
 		return j.mayRefer(a.AddForeignKey)
 	case a.PutTrigger != nil && (a.PutTrigger.Async != nil || c.Trigger(a.PutTrigger.ID) != nil && c.Trigger(a.PutTrigger.ID).Async != nil):
-		return cmp.Or(j.Owns(c), j.mayExecuteTrigger(a.PutTrigger.Function))
+		return cmp.Or(j.mustActAs(c.Owner, c.Kind(), c.Name), j.mayExecuteTrigger(a.PutTrigger.Function))
 	case a.PutTrigger != nil:
 		return cmp.Or(j.RequireAny(catalog.TriggerPrivilege, c), j.mayExecuteTrigger(a.PutTrigger.Function))
+	case a.SetRetention != nil && a.SetRetention.Column != 0: // Its deletes fire the table's triggers as the owner.
+		return j.mustActAs(c.Owner, c.Kind(), c.Name)
+	case a.SetView != nil && c.IsAlert():
+		return cmp.Or(j.mustActAs(c.Owner, c.Kind(), c.Name), j.mayUse(a.SetView.Added...))
 	case a.SetView != nil:
 		return j.mayUse(a.SetView.Added...)
 	}

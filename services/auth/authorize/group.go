@@ -8,7 +8,7 @@ func (j *Authorizer) putGroup(g *catalog.Group) error {
 		return permissionError("must be superuser or have privileges of pg_use_webhooks to define a webhook")
 	}
 	if old := j.snap.Group(g.ID); old != nil {
-		if err := j.MustOwn(old.Owner, "consumer group", old.Name); err != nil || old.Owner == g.Owner {
+		if err := j.mustActAs(old.Owner, "consumer group", old.Name); err != nil || old.Owner == g.Owner {
 			return err
 		}
 	}

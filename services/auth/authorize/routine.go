@@ -11,10 +11,7 @@ import (
 // other objects, membership in pg_own_all_objects is not enough, because its members could otherwise
 // replace a function that runs as a superuser.
 func (j *Authorizer) OwnsRoutine(r *catalog.Routine) error {
-	if j.isSuperuser() || j.role.Inherits(j.snap.OwnerID(r.Owner)) {
-		return nil
-	}
-	return permissionError("must be owner of %s %s", r.Kind, r.Name)
+	return j.mustActAs(r.Owner, string(r.Kind), r.Name)
 }
 
 // MayDropRoutine returns an error unless the client owns a routine or its schema.

@@ -13,7 +13,10 @@ func (j *Authorizer) mayHaveSchedules() bool {
 func (j *Authorizer) putSchedule(s *catalog.Schedule) error {
 	if s.ID != 0 {
 		old := j.snap.Schedule(s.ID)
-		if err := j.ownsSchedule(old); err != nil || old.Owner == s.Owner {
+		if old == nil {
+			return errGone
+		}
+		if err := j.mustActAs(old.Owner, "schedule", old.Label()); err != nil || old.Owner == s.Owner {
 			return err
 		}
 	}
@@ -25,18 +28,13 @@ func (j *Authorizer) putSchedule(s *catalog.Schedule) error {
 	return err
 }
 
-// ownsSchedule returns an error unless the client has the privileges of the owner of a schedule, which may be nil.
-func (j *Authorizer) ownsSchedule(s *catalog.Schedule) error {
-	if s == nil {
-		return errGone
-	}
-	return j.MustOwn(s.Owner, "schedule", s.Label())
-}
-
 // mayDropSchedule also allows dropping the jobs of pg_cron to a client that may drop the extension.
 func (j *Authorizer) mayDropSchedule(s *catalog.Schedule) error {
-	if s != nil && s.FromCron && j.dropExtension(catalog.Extensions.Get(j.snap, catalog.CronExtension)) == nil {
+	switch {
+	case s == nil:
+		return errGone
+	case s.FromCron && j.dropExtension(catalog.Extensions.Get(j.snap, catalog.CronExtension)) == nil:
 		return nil
 	}
-	return j.ownsSchedule(s)
+	return j.MustOwn(s.Owner, "schedule", s.Label())
 }

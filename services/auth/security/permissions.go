@@ -21,8 +21,11 @@ func (r *Snapshot) ownerID(owner string) catalog.ID {
 
 // Owns reports whether a role has the privileges of an object's owner.
 func (r *Snapshot) Owns(role *Role, owner string) bool {
-	return role.Inherits(r.ownerID(owner)) || role.Inherits(catalog.OwnAllObjects)
+	return r.ActsAs(role, owner) || role.Inherits(catalog.OwnAllObjects)
 }
+
+// ActsAs is like Owns, but does not accept membership in pg_own_all_objects.
+func (r *Snapshot) ActsAs(role *Role, owner string) bool { return role.Inherits(r.ownerID(owner)) }
 
 // Privileges returns a role's privileges on an object. For a column, the result does not include
 // the privileges granted on its table.
