@@ -125,7 +125,8 @@ func (s *Source) readRequest(position string, limit int) *rpcclient.GatewayReque
 	case s.Group != "":
 		return newRequest("SELECT * FROM CHANGES($1) CONSUMER GROUP "+quoteName(s.Group)+" LIMIT $2", s.qualifiedName(), limit)
 	}
-	return newRequest("SELECT * FROM CHANGES($1, after => $2, snapshot => $3, max_events => $4)",
+	// Without the schema, another role's function named changes would run with the subscriber's privileges.
+	return newRequest("SELECT * FROM pg_catalog.changes($1, after => $2, snapshot => $3, max_events => $4)",
 		s.qualifiedName(), after, s.Snapshot && after == nil, limit)
 }
 

@@ -36,6 +36,7 @@ func TestSubscriptions(t *testing.T) {
 		{"sub_policies", subscribersNeverSeeHiddenRows},
 		{"sub_denied_login", subscriptionsEndWithTheirLogin},
 		{"sub_slow_and_vanished", slowAndVanishedSubscribers},
+		{"sub_hidden_builtin", subscribersCallNoUserFunction},
 		{"sub_bad_input", subscriptionsRejectBadInput},
 		{"sub_shutdown", subscriptionsDrainAtShutdown}, // stops the database
 	} {
@@ -80,6 +81,14 @@ func subscribersResumeStreams(p ports, c *client) {
 			p.wantEvents(fmt.Sprintf("%s after event %d", protocol, i), rest, summarize(all[i+1:]))
 		}
 	}
+}
+
+// In SQL, a function named changes in the search path hides the built-in one.
+func subscribersCallNoUserFunction(p ports, c *client) {
+	c.do("CREATE TABLE t (id int PRIMARY KEY); CREATE CHANGE STREAM s ON t")
+	c.do("INSERT INTO t VALUES (1); CREATE FUNCTION public.changes() RETURNS int LANGUAGE sql AS 'SELECT 1'")
+	defer c.do("DROP FUNCTION public.changes")
+	p.wantEvents("poll", p.catchUp(p.overPolls(nodedb.Source{Stream: "s"})), "insert{id:1}")
 }
 
 func subscribersFollowTopics(p ports, c *client) {
