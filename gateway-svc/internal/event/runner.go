@@ -44,13 +44,34 @@ type Runner struct {
 	leaving   context.Context // ends when Leave is called
 	leave     context.CancelFunc
 
-	mu      sync.Mutex // guards workers and relist
+	mu      sync.Mutex // guards workers, shares and relist
 	workers map[Key]*worker
+	shares  map[share]semaphore
 	relist  context.CancelFunc // ends Run's wait for a newer catalog; nil before Run
 }
 
 // semaphore holds one element for each running step.
 type semaphore chan struct{}
+
+// share names the slots that the tasks of one role may use, of one kind or, if kind is empty, of all kinds.
+// They are three quarters of the slots, so that a role whose steps hang does not stop the tasks of others.
+type share struct{ owner, kind string }
+
+// slotsOf returns the semaphores that a step of a task acquires, in that order. It adds the shares of the
+// task's owner to r.shares, and takes them from old if they exist there. The caller holds r.mu.
+func (r *Runner) slotsOf(kind, owner string, old map[share]semaphore) []semaphore {
+	if owner == "" {
+		return []semaphore{r.kindSlots[kind], r.slots}
+	}
+	shareOf := func(s share, all semaphore) semaphore {
+		if r.shares[s] = cmp.Or(r.shares[s], old[s]); r.shares[s] == nil {
+			r.shares[s] = make(semaphore, cap(all)-cap(all)/4)
+		}
+		return r.shares[s]
+	}
+	// A step that waits for its owner's share holds no slot that another role could use.
+	return []semaphore{shareOf(share{owner, kind}, r.kindSlots[kind]), shareOf(share{owner: owner}, r.slots), r.kindSlots[kind], r.slots}
+}
 
 // New returns a Runner without sources.
 func New(deps Deps) *Runner {
@@ -103,8 +124,8 @@ func (r *Runner) Relist() {
 func (r *Runner) reconcileWorkers(ctx context.Context, snap *catalog.Snapshot, running *sync.WaitGroup) {
 	r.mu.Lock()
 	defer r.mu.Unlock()
-	old, gateways := r.workers, r.deps.Gateways()
-	r.workers = make(map[Key]*worker, len(old))
+	old, oldShares, gateways := r.workers, r.shares, r.deps.Gateways()
+	r.workers, r.shares = make(map[Key]*worker, len(old)), map[share]semaphore{}
 	for _, source := range r.sources {
 		tasks := source.Tasks(snap)
 		r.metrics.tasks.WithLabelValues(source.Kind).Set(float64(len(tasks)))
@@ -113,6 +134,7 @@ func (r *Runner) reconcileWorkers(ctx context.Context, snap *catalog.Snapshot, r
 			if task.Paused || task.Step == nil || r.workers[key] != nil {
 				continue
 			}
+			slots := r.slotsOf(source.Kind, task.Owner, oldShares)
 			if w := old[key]; w != nil && !w.task.restartsAs(&task) {
 				r.workers[key] = w
 				delete(old, key)
@@ -122,7 +144,7 @@ func (r *Runner) reconcileWorkers(ctx context.Context, snap *catalog.Snapshot, r
 			}
 			ctx, stop := context.WithCancel(ctx)
 			w := newWorker(r.NewStep(source.Kind, task), !source.NoCursors, gateways, stop)
-			r.workers[key] = w
+			r.workers[key], w.slots = w, slots
 			running.Go(func() { w.run(ctx) })
 		}
 	}

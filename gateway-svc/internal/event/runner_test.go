@@ -203,6 +203,29 @@ func TestChangedTaskRestartsAndDroppedTaskStops(t *testing.T) {
 	})
 }
 
+func TestStepsOfOneRoleLeaveSlotsForOthers(t *testing.T) {
+	synctest.Test(t, func(t *testing.T) {
+		var ran atomic.Bool
+		tasks := everyMinute(2*maxSteps, func(ctx context.Context) error {
+			<-ctx.Done()
+			return ctx.Err()
+		})
+		for i := range tasks {
+			tasks[i].Owner, tasks[i].Timeout = "greedy", -1
+		}
+		c := newCluster("a")
+		c.start(t, "a")
+		c.define(tasks...)
+		c.define(append(tasks, Task{ID: 1000, Owner: "modest", Step: every(time.Hour, func(context.Context) error {
+			ran.Store(true)
+			return nil
+		})})...)
+		if !ran.Load() {
+			t.Error("the task of another role did not run")
+		}
+	})
+}
+
 func TestLeaveWaitsForRunningStepsAndStartsNoMore(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
 		var finished atomic.Int32

@@ -47,6 +47,7 @@ type worker struct {
 	*Step
 	hasCursor bool
 	stop      context.CancelFunc
+	slots     []semaphore // a step holds one element of each
 
 	rank                        atomic.Int32
 	rankChanged, catalogChanged signal
@@ -156,7 +157,7 @@ func (w *worker) sleep(ctx context.Context, next Next, wake signal) bool {
 // runInSlot runs one step as soon as the limits allow it. ran is false if no more steps will run.
 func (w *worker) runInSlot(ctx context.Context) (next Next, ran bool, err error) {
 	r := w.r
-	for _, slots := range []semaphore{r.kindSlots[w.key.Kind], r.slots} {
+	for _, slots := range w.slots {
 		if !r.acquire(ctx, slots) {
 			return Next{}, false, nil
 		}
