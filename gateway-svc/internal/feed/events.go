@@ -245,6 +245,11 @@ func (r *eventRead) presentAll(ctx context.Context, changes []Change) error {
 	if err := r.refreshSelection(ctx); err != nil {
 		return err
 	}
+	if r.presenter.sel.Live {
+		if err := checkLiveAge(changes[0].Position, r.req.UpTo); err != nil {
+			return err
+		}
+	}
 	full := false
 	err := r.selector.Evaluate(ctx, func(c *expr.Ctx) error {
 		for i := range changes {

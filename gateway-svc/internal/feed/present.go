@@ -251,6 +251,10 @@ func (p *presenter) admit(c *expr.Ctx, v *layoutView, image []value.Value) (bool
 		return true, nil
 	}
 	ok, err := v.Where.Eval(c, &v.row, 0)
+	if err != nil && v.WhereHidden { // The error could quote a value.
+		err = dberr.New(dberr.CodeOf(err), "the row filter of the change stream has failed for a row of table %s", v.name.Str()).
+			WithHint("A role that may read the columns of the filter gets the full error.")
+	}
 	return err == nil && ok.IsTrue(), err
 }
 

@@ -133,6 +133,8 @@ type SelectedTable struct {
 	// is the filter of the source. Both conditions may be nil.
 	Policy, Where *exec.Compiled
 	PolicyColumns []uint32
+	// WhereHidden is set if the role may not read all columns that Where uses.
+	WhereHidden bool
 	// Targets and Names are the select list of a live query.
 	Targets []exec.Compiled
 	Names   []string

@@ -110,6 +110,10 @@ func (b *selectionBinder) addStreamTable(st *catalog.StreamTable) error {
 			return dberr.New(dberr.UndefinedColumn, "the row filter %s of the change stream uses a column that has been dropped", st.Where.SQL)
 		}
 	}
+	if t.Table != nil {
+		need := plan.RequiredPrivilege{Table: plan.Table{ID: t.Table.ID, Version: t.Table.Version}, Privileges: catalog.SelectPrivilege, Columns: st.WhereColumns}
+		t.WhereHidden = b.Privileges.FirstMissing(b.Snapshot, b.Privileges.Role(b.User), []plan.RequiredPrivilege{need}) != nil
+	}
 	defer b.discardNeedsAfter(len(b.needs)) // The stream's owner chose the filter.
 	var err error
 	t.Where, err = b.compileStored(st.Where, positions)
