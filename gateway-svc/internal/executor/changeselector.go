@@ -1,6 +1,7 @@
 package executor
 
 import (
+	"cmp"
 	"context"
 	"crypto/rand"
 	"errors"
@@ -26,6 +27,8 @@ type changeSelector struct {
 	params []value.Value
 	sel    *physical.ChangeSelection
 	logged bool // the audit log has this read
+	// member, unless it is nil, is the statement that receives what x reads. The audit log names its user.
+	member *execution
 }
 
 // evaluatingKey marks the context in which a changeSelector evaluates row policies.
@@ -47,11 +50,13 @@ func selectSource(x *execution, source catalog.ID) *changeSelector {
 	return &changeSelector{x: x, plan: func(c *planner.Context) (*physical.ChangeSelection, error) { return planner.SelectChanges(c, source) }}
 }
 
-// ReadEvents returns the next events of a change stream or a topic as a role sees them with its default
+// readEventsAs returns the next events of a change stream or a topic as a role sees them with its default
 // settings. It does not wait for new events.
-func (g *Gateway) ReadEvents(ctx context.Context, role string, req feed.EventRequest) (*feed.Events, error) {
-	info := rpcclient.Session{User: role, Settings: backgroundSettings(g.deps.Catalog.Current().Committed().User(role))}
-	return g.deps.Feed.ReadEvents(ctx, selectSource(g.newReaderExecution(info, "", ""), req.Source), req)
+func (x *execution) readEventsAs(ctx context.Context, role string, req feed.EventRequest) (*feed.Events, error) {
+	info := rpcclient.Session{User: role, Settings: backgroundSettings(x.g.deps.Catalog.Current().Committed().User(role))}
+	selector := selectSource(x.g.newReaderExecution(info, "", ""), req.Source)
+	selector.member = x
+	return x.g.deps.Feed.ReadEvents(ctx, selector, req)
 }
 
 // Select implements feed.Selector.
@@ -81,7 +86,7 @@ func (s *changeSelector) Select(ctx context.Context) (*physical.ChangeSelection,
 		err = x.authorizePlan(p)
 	}
 	if err == nil && !s.logged {
-		s.logged, err = true, x.logUse(ctx, p.Command, x.auditedTables(sourceTables(sel), false), false)
+		s.logged, err = true, cmp.Or(s.member, x).logUse(ctx, p.Command, x.auditedTables(sourceTables(sel), false), false)
 	}
 	if err != nil {
 		return nil, err

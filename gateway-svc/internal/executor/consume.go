@@ -129,7 +129,7 @@ func (l groupLog) ReadEvents(ctx context.Context, req feed.EventRequest) (*feed.
 	if err := l.checkMember(); err != nil {
 		return nil, err
 	}
-	return l.x.g.ReadEvents(ctx, l.group.Owner, req)
+	return l.x.readEventsAs(ctx, l.group.Owner, req)
 }
 
 func (l groupLog) Await(ctx context.Context, logs []catalog.ID, after uint64) error {

@@ -18,6 +18,9 @@ func (b *changeBuilder) putSchedule(s *catalog.Schedule) error {
 	if len(s.Command) > catalog.MaxScheduleCommand {
 		return dberr.New(dberr.ProgramLimitExceeded, "the command of a schedule cannot be longer than %d bytes", catalog.MaxScheduleCommand)
 	}
+	if len(s.SearchPath) > catalog.MaxScheduleCommand {
+		return dberr.New(dberr.ProgramLimitExceeded, "the search path of a schedule cannot be longer than %d bytes", catalog.MaxScheduleCommand)
+	}
 	if s.Name == "" || old != nil && old.Name == s.Name && old.Owner == s.Owner {
 		return nil
 	}
