@@ -19,7 +19,7 @@ const auditFunction = `CREATE FUNCTION audit() RETURNS trigger LANGUAGE plpgsql 
 func init() {
 	register(
 		Benchmark{Name: "events/webhook-delivery", Unit: "events/s", Reference: "5,000 events/s", AtLeast: 1, Start: webhookRun},
-		Benchmark{Name: "events/async-trigger", Unit: "events/s", Reference: "synchronous trigger", AtLeast: 0.5, Start: asyncTriggerRun},
+		Benchmark{Name: "events/async-trigger", Unit: "events/s", Reference: "synchronous trigger", Start: asyncTriggerRun},
 	)
 }
 

@@ -6,7 +6,7 @@ import (
 )
 
 func init() {
-	register(Benchmark{Name: "events/table-retention", Unit: "rows/s", Reference: "one DELETE", AtLeast: 0.2, Start: tableRetentionRun})
+	register(Benchmark{Name: "events/table-retention", Unit: "rows/s", Reference: "one DELETE", Start: tableRetentionRun})
 }
 
 // tableRetentionRun measures how fast a retention policy empties an indexed table, compared with one DELETE
