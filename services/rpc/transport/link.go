@@ -208,6 +208,7 @@ func (e *Endpoint) setUpDialed(ctx context.Context, conn *quic.Conn, node string
 // exchangeGreetings exchanges greetings and adds the connection to the peer's links. The dialer greets first,
 // so a rejected dialer never receives a greeting and sends no requests.
 func (e *Endpoint) exchangeGreetings(ctx context.Context, conn *quic.Conn, peer Peer, all [streams]*quic.Stream, dialer bool) error {
+	defer e.peerFor(peer.Node).beginGreeting()()
 	control := all[controlStream]
 	if t, ok := ctx.Deadline(); ok {
 		control.SetDeadline(t)

@@ -247,12 +247,13 @@ func TestCancellationReachesTheService(t *testing.T) {
 // Cancellation must not hide an unknown outcome, because a caller would then repeat the write.
 func TestUnknownOutcomesStayUnknown(t *testing.T) {
 	inBothModes(t, func(t *testing.T, s *services, d rpcclient.Directory) {
+		ctx, cancel := context.WithCancel(t.Context())
+		defer cancel()
 		s.execute = func(ctx context.Context, _ *wire.ExecuteRequest, _ func(*value.Batch) error) (*wire.ExecuteReply, error) {
+			cancel()
 			<-ctx.Done()
 			return nil, dberr.Wrap(ctx.Err(), dberr.StatementCompletionUnknown, "replicating")
 		}
-		ctx, cancel := context.WithTimeout(t.Context(), time.Millisecond)
-		defer cancel()
 		_, err := d.Storage("n1").Execute(ctx, request(), nil)
 		if code := dberr.CodeOf(err); code != dberr.StatementCompletionUnknown {
 			t.Errorf("got %v (%v), want %v", err, code, dberr.StatementCompletionUnknown)

@@ -30,6 +30,10 @@ type peer struct {
 	epoch   uint64     // the newest boot epoch seen from the node
 	changed chan struct{}
 	dialing bool
+	// greeting counts the connections that are exchanging greetings. The other process may already be
+	// using one of them. replacing is set if the last link has ended meanwhile.
+	greeting  int
+	replacing bool
 	// failed is the error of the last dial or link, and is nil before the first dial. While it is
 	// set, calls fail without waiting for a dial.
 	failed  error
@@ -66,7 +70,9 @@ func (p *peer) sessionOrDial(ctx context.Context) (*mux.Session, error) {
 		if n := len(p.links); n > 0 && p.links[n-1].session.Stopping() {
 			err = errStopping
 		}
-		if !p.dialing {
+		if p.replacing {
+			err = nil
+		} else if !p.dialing {
 			err = errors.Join(err, p.startDial())
 		}
 		if err != nil {
@@ -160,6 +166,22 @@ func (p *peer) checkEpochLocked(epoch uint64) error {
 	return nil
 }
 
+// beginGreeting records that a connection is about to become a link. The other process closes the older link as
+// soon as it has the new one, which can be earlier than here. Calls then wait for the new link instead of failing.
+func (p *peer) beginGreeting() (end func()) {
+	p.mu.Lock()
+	defer p.mu.Unlock()
+	p.greeting++
+	return func() {
+		p.mu.Lock()
+		defer p.mu.Unlock()
+		if p.greeting--; p.greeting == 0 {
+			p.replacing = false
+			p.wakeWaiters()
+		}
+	}
+}
+
 // addLink registers l as a link and calls start to create its session.
 func (p *peer) addLink(l *link, start func()) error {
 	p.mu.Lock()
@@ -192,7 +214,7 @@ func (p *peer) removeLink(l *link) {
 	defer p.mu.Unlock()
 	p.links = slices.DeleteFunc(p.links, func(o *link) bool { return o == l })
 	if len(p.links) == 0 {
-		p.failed = l.session.Err()
+		p.failed, p.replacing = l.session.Err(), p.greeting > 0 && !l.session.Stopping()
 	}
 	p.wakeWaiters()
 }
