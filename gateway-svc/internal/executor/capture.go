@@ -2,9 +2,11 @@ package executor
 
 import (
 	"context"
+	"slices"
 
 	"nodedb.internal/gateway-svc/internal/physical"
 	"nodedb.internal/gateway-svc/internal/txn"
+	"nodedb.internal/services/base/dberr"
 	"nodedb.internal/services/schema/catalog"
 	"nodedb.internal/services/schema/change"
 	"nodedb.internal/services/schema/plan"
@@ -57,6 +59,34 @@ func (x *execution) writeLogMarkers(ctx context.Context, b *block) error {
 	}
 	_, err = stmt.Write(ctx, &physical.Request{Op: &plan.WriteMarkers{Markers: markers}}, nil)
 	return stmt.Finish(ctx, 0, err)
+}
+
+// checkRestartedCapture fails if a block turns the capture of a table on again after it has written to the
+// table and turned its capture off. The records of those writes would be delivered, but they miss whatever
+// the block has done to their rows in between.
+func (b *block) checkRestartedCapture(draft catalog.DraftID, before, after *catalog.Snapshot) error {
+	b.mu.Lock()
+	defer b.mu.Unlock()
+	if len(b.tables) == 0 {
+		return nil
+	}
+	for _, h := range after.RecordLocksOf(draft) {
+		log, ok := after.Now(h.At(0)).Value.(*catalog.ChangeLog)
+		if !ok {
+			continue
+		}
+		was, table := before.ChangeLogOf(log.Table), before.TableByObject(log.Table)
+		switch {
+		case was == nil || table == nil || was.Closed() == log.Closed():
+		case log.Closed() && b.tables[table.ID]:
+			b.stoppedLogs = append(b.stoppedLogs, log.ID)
+		case !log.Closed() && slices.Contains(b.stoppedLogs, log.ID):
+			return dberr.New(dberr.FeatureNotSupported, "cannot capture the changes of table \"%s\" again in this transaction", table.Name).
+				WithDetail("The transaction has written to the table and then dropped the last object that needed its changes.").
+				WithHint("Create the new object before you drop the old one, or use two transactions.")
+		}
+	}
+	return nil
 }
 
 // replacesTables reports whether p is a TRUNCATE that replaces captured tables as uncommitted DDL.

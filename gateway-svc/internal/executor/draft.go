@@ -79,6 +79,7 @@ func (x *execution) applyUncommitted(ctx context.Context, c *catalog.Change) err
 		return err
 	}
 	d.Begun, d.By = b.drafted.Load(), x.catalogClient()
+	before := x.view.snap
 	if err := x.sendTxnChange(ctx, t, &catalog.Change{Drafted: d}); err != nil {
 		return err
 	}
@@ -86,7 +87,7 @@ func (x *execution) applyUncommitted(ctx context.Context, c *catalog.Change) err
 		b.drafted.Store(true)
 	}
 	t.ForgetDropped(x.view.snap)
-	return nil
+	return b.checkRestartedCapture(t.DraftID(), before, x.view.snap)
 }
 
 // sendTxnChange sends a catalog change that belongs to a transaction. If the request may still be in

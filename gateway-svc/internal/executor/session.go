@@ -341,6 +341,8 @@ type block struct {
 	cursor   string          // the query of the last DECLARE
 	issued   group.Token     // the receipts of the block's reads of consumer groups
 	cursors  *interp.Cursors // the cursors that routines have opened, or nil
+	// stoppedLogs lists the change logs that the block has closed after it had written to their tables.
+	stoppedLogs []catalog.ID
 	// settingBytes is the size of all changes of settings so far, including those that were undone.
 	settingBytes int
 	over         bool // the session has ended

@@ -20,6 +20,7 @@ func TestStreamDDL(t *testing.T) {
 		"truncate_keeps_its_features":  truncateKeepsItsFeatures,
 		"old_events_decode":            oldEventsStillDecode,
 		"start_in_a_block":             streamHasTheWritesOfItsBlock,
+		"restart_in_a_block":           captureCannotRestartAfterAWrite,
 		"start_with_an_open_writer":    streamWaitsForAnOpenWriter,
 		"start_with_concurrent_writes": concurrentStreamsMissNoLaterWrite,
 		"materialized_view":            streamOfAMaterializedView,
@@ -341,4 +342,14 @@ func streamPrivileges(_ *testing.T, c *client) {
 	c.do("DROP OWNED BY ddl_reader; DROP ROLE ddl_reader")
 	c.want(listed, "0")
 	c.want("CHECK CATALOG", "")
+}
+
+// The record of the first write would not show the second one.
+func captureCannotRestartAfterAWrite(_ *testing.T, c *client) {
+	c.do("CREATE TABLE t (id int PRIMARY KEY, n int); CREATE CHANGE STREAM s ON t")
+	c.do("BEGIN; INSERT INTO t VALUES (1, 1); DROP CHANGE STREAM s; UPDATE t SET n = 2")
+	c.want("CREATE CHANGE STREAM s ON t", "0A000")
+	c.do("ROLLBACK")
+	c.do("BEGIN; DROP CHANGE STREAM s; INSERT INTO t VALUES (1, 1); CREATE CHANGE STREAM s ON t; INSERT INTO t VALUES (2, 2); COMMIT")
+	c.want("SELECT after->'n' FROM CHANGES('s')", "2")
 }
