@@ -88,9 +88,14 @@ type evaluator struct {
 	alert       *catalog.Collection
 	topic       string // the quoted name, or empty if the topic was dropped
 	transitions *prometheus.CounterVec
+	evaluated   time.Time // when this gateway last completed an evaluation
 }
 
 func (e *evaluator) step(ctx context.Context, s *event.Step) (event.Next, error) {
+	// The runner starts the steps of a standby once a minute, however long the alert's pause is.
+	if rest := e.alert.View.Alert.Every - time.Since(e.evaluated); s.Standby && rest > 0 {
+		return event.Next{After: rest}, nil
+	}
 	now, err := s.Now(ctx)
 	if err != nil {
 		return event.Next{}, err
@@ -131,6 +136,7 @@ func (e *evaluator) step(ctx context.Context, s *event.Step) (event.Next, error)
 	if len(found) == maxTransitions {
 		return event.Next{}, nil
 	}
+	e.evaluated = time.Now()
 	return event.Next{After: e.alert.View.Alert.Every}, nil
 }
 
