@@ -64,17 +64,13 @@ func (x *execution) writeLogMarkers(ctx context.Context, b *block) error {
 // checkRestartedCapture fails if a block turns the capture of a table on again after it has written to the
 // table and turned its capture off. The records of those writes would be delivered, but they miss whatever
 // the block has done to their rows in between.
-func (b *block) checkRestartedCapture(draft catalog.DraftID, before, after *catalog.Snapshot) error {
+func (b *block) checkRestartedCapture(before, after *catalog.Snapshot) error {
 	b.mu.Lock()
 	defer b.mu.Unlock()
 	if len(b.tables) == 0 {
 		return nil
 	}
-	for _, h := range after.RecordLocksOf(draft) {
-		log, ok := after.Now(h.At(0)).Value.(*catalog.ChangeLog)
-		if !ok {
-			continue
-		}
+	for _, log := range catalog.ChangeLogs.All(after) {
 		was, table := before.ChangeLogOf(log.Table), before.TableByObject(log.Table)
 		switch {
 		case was == nil || table == nil || was.Closed() == log.Closed():

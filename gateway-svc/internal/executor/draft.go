@@ -87,7 +87,7 @@ func (x *execution) applyUncommitted(ctx context.Context, c *catalog.Change) err
 		b.drafted.Store(true)
 	}
 	t.ForgetDropped(x.view.snap)
-	return b.checkRestartedCapture(t.DraftID(), before, x.view.snap)
+	return b.checkRestartedCapture(before, x.view.snap)
 }
 
 // sendTxnChange sends a catalog change that belongs to a transaction. If the request may still be in
