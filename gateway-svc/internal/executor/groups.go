@@ -58,9 +58,6 @@ func (x *execution) changeGroup(ctx context.Context, r catalog.Record) error {
 	return x.defineTasks(ctx, func() error { return x.applyCatalogChanges(ctx, c) })
 }
 
-// maxResetPosition limits the text of the position that RESET TO stores in the catalog.
-const maxResetPosition = 64 << 10
-
 // resolveStart computes the position for g.Start. given is the position that RESET TO has named.
 func (x *execution) resolveStart(ctx context.Context, g *catalog.Group, given string) (err error) {
 	if err := x.authorizer().Change(&catalog.Change{Record: new(catalog.Groups.Put(g))}); err != nil {
@@ -69,8 +66,8 @@ func (x *execution) resolveStart(ctx context.Context, g *catalog.Group, given st
 	source, log := group.SourceOf(x.g.deps.Catalog.Current().Committed(), g.Source), groupLog{x: x, group: g}
 	var position change.Position
 	switch {
-	case len(given) > maxResetPosition:
-		return dberr.New(dberr.ProgramLimitExceeded, "the position of RESET cannot be longer than %d bytes", maxResetPosition).
+	case len(given) > group.MaxPositionText: // The catalog stores it.
+		return dberr.New(dberr.ProgramLimitExceeded, "the position of RESET cannot be longer than %d bytes", group.MaxPositionText).
 			WithHint("Use the position of an earlier event that has a shorter key.")
 	case g.Start == catalog.StartAtPositions:
 		if position, err = change.ParsePosition(given); err == nil {

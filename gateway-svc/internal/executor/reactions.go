@@ -101,6 +101,10 @@ func (x *execution) checkWebhook(g *catalog.Group) error {
 	if w == nil {
 		return nil
 	}
+	// The warning reveals what --webhook-allow lists, so the privileges are checked first.
+	if err := x.authorizer().Change(&catalog.Change{Record: new(catalog.Groups.Put(g))}); err != nil {
+		return err
+	}
 	if topic := x.view.snap.Collection(g.Source); w.Format == catalog.AlertmanagerFormat && (topic == nil || topic.OwnedBy == nil) {
 		return dberr.New(dberr.InvalidParameterValue, "only the topic of an alert can have a webhook with the format alertmanager")
 	}

@@ -2,6 +2,7 @@ package group
 
 import (
 	"context"
+	"encoding/hex"
 
 	"nodedb.internal/gateway-svc/internal/feed"
 	"nodedb.internal/services/base/dberr"
@@ -49,7 +50,33 @@ func (m *Member) CommitToken(ctx context.Context, t Token) error {
 	if err := CheckPast(ctx, m.Log, newest); err != nil {
 		return err
 	}
+	for _, part := range r.Ranges {
+		if err := m.checkLength(ctx, part.To); err != nil {
+			return err
+		}
+	}
 	return m.Commit(r)
+}
+
+// MaxPositionText limits the text form of a position that a client asks to store.
+const MaxPositionText = 64 << 10
+
+// checkLength fails if a position that a client has given is too long to store. A position contains the key of
+// its row, which can be longer than the limit, so the position of an actual event is always accepted.
+func (m *Member) checkLength(ctx context.Context, p change.Position) error {
+	if hex.EncodedLen(len(p)) <= MaxPositionText {
+		return nil
+	}
+	// A prefix of p sorts before p, so the read starts just before the event.
+	events, err := m.Log.ReadEvents(ctx, feed.EventRequest{
+		Source: m.Source.ID, After: p[:len(p)-1], UpTo: p.Timestamp(), Limit: 1,
+		Keep: func(at change.Position, _ uint32) bool { return at == p },
+	})
+	if err != nil || len(events.List) > 0 && events.List[0].Position == p {
+		return err
+	}
+	return dberr.New(dberr.ProgramLimitExceeded, "the position is longer than %d bytes and is not that of an event of consumer group \"%s\"", MaxPositionText, m.Group.Name).
+		WithHint("Read the events again, and commit a position or a receipt that the read has returned.")
 }
 
 // CheckPast fails if a position that a client has given is in the future. An offset there would skip
@@ -86,6 +113,10 @@ func (m *Member) CommitPartition(ctx context.Context, partition int, to *change.
 	} else if *to < o.position {
 		return dberr.New(dberr.InvalidParameterValue, "the offset of partition %d of consumer group \"%s\" cannot go back", partition, m.Group.Name).
 			WithHint("Use ALTER CONSUMER GROUP ... RESET to read events again.")
+	} else if *to > o.position {
+		if err := m.checkLength(ctx, *to); err != nil {
+			return err
+		}
 	}
 	return m.Commit(Receipt{Resets: o.resets, Ranges: []Range{{Partition: partition, From: o.position, To: *to}}})
 }

@@ -1,6 +1,7 @@
 package planner
 
 import (
+	"cmp"
 	"slices"
 
 	"nodedb.internal/gateway-svc/internal/physical"
@@ -85,8 +86,9 @@ func (b *selectionBinder) addStreamTable(st *catalog.StreamTable) error {
 	t := &physical.SelectedTable{Log: log, Table: b.Snapshot.TableByObject(st.Table), Start: st.Start, Shown: st.Columns}
 	b.sel.Tables = append(b.sel.Tables, t)
 	if t.Table == nil { // The table's grants and policies are gone.
-		last := b.Snapshot.LastLayout(st.Table)
-		t.Columns, t.RowsHidden = last.Columns, !b.Privileges.Owns(b.Privileges.Role(b.User), last.Owner)
+		role := b.Privileges.Role(b.User)
+		owns := role.Inherits(cmp.Or(log.LastOwner, catalog.FirstUser)) || role.Inherits(catalog.OwnAllObjects)
+		t.Columns, t.RowsHidden = b.Snapshot.LastLayout(st.Table).Columns, !owns
 	} else {
 		row, use, err := b.describeTable(t)
 		if err != nil {

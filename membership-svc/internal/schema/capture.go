@@ -95,6 +95,7 @@ func (b *changeBuilder) trackChangeLog(t *capturedTable) error {
 		err = b.setLog(t, log.ID)
 	case t.now == nil && t.was != nil:
 		addMarker(&log, catalog.DropMarker, t.was)
+		log.LastOwner = b.s.Catalog.OwnerID(t.was.Owner)
 	case kind != "":
 		addMarker(&log, kind, t.now)
 	case !t.usersChanged:

@@ -34,6 +34,9 @@ type ChangeLog struct {
 	// Forgotten is the timestamp up to which the history has been discarded, or 0. A reader that needs
 	// a change at or before it has lost its position.
 	Forgotten uint64 `json:"forgotten,omitempty"`
+	// LastOwner is the ID of the role that owned the table when it was dropped, or 0 while the table exists.
+	// The owner's name in a layout must not decide about access, because another role can get that name.
+	LastOwner ID `json:"last_owner,omitempty"`
 }
 
 // MarkerKind says what has happened to a captured table.

@@ -1,7 +1,11 @@
 package events
 
 import (
+	"encoding/base64"
+	"encoding/binary"
+	"encoding/hex"
 	"fmt"
+	"strconv"
 	"strings"
 	"testing"
 
@@ -13,7 +17,8 @@ func TestRolesWithoutPrivileges(t *testing.T) {
 	dsn := open(t)
 	for name, test := range map[string]func(*testing.T, *client){
 		"own_all_objects": ownAllObjectsRunsNothingAsOthers, "filter_errors": filterErrorsHideValues, "audit": groupReadsAreAuditedByMember,
-		"catalog_size": definitionsStaySmall, "denied_owner": deniedOwnerRunsNothing,
+		"catalog_size": definitionsStaySmall, "denied_owner": deniedOwnerRunsNothing, "dropped_table": droppedTableStaysWithItsOwner,
+		"long_offsets": longOffsetsMustBeEvents, "allow_list": allowListStaysHidden,
 	} {
 		t.Run(name, func(t *testing.T) {
 			t.Parallel()
@@ -91,4 +96,81 @@ func definitionsStaySmall(_ *testing.T, c *client) {
 	c.want("ALTER CONSUMER GROUP g ON news RESET TO '"+position+padding+"'", "54000")
 	c.do("SELECT set_config('search_path', '" + padding + "', false)")
 	c.want("CREATE SCHEDULE padded CRON '@yearly' AS SELECT 1", "54000")
+}
+
+func droppedTableStaysWithItsOwner(_ *testing.T, c *client) {
+	c.do("CREATE ROLE last_owner; CREATE TABLE t (id int PRIMARY KEY)")
+	c.do("CREATE CHANGE STREAM s ON t")
+	c.do("GRANT SELECT ON CHANGE STREAM s TO PUBLIC; ALTER TABLE t OWNER TO last_owner")
+	c.do("INSERT INTO t VALUES (1)")
+	c.do("DROP TABLE t")
+	const read = "SELECT op FROM CHANGES('s')"
+	c.as("last_owner").want(read, "insert drop")
+
+	c.do("ALTER ROLE last_owner RENAME TO renamed_owner; CREATE ROLE last_owner")
+	c.as("last_owner").want(read, "drop")
+	c.as("renamed_owner").want(read, "insert drop")
+
+	c.do("DROP ROLE last_owner, renamed_owner")
+	c.do("CREATE ROLE last_owner; CREATE ROLE renamed_owner")
+	c.as("last_owner").want(read, "drop")
+	c.as("renamed_owner").want(read, "drop")
+	c.want(read, "insert drop")
+}
+
+func longOffsetsMustBeEvents(t *testing.T, c *client) {
+	const insert = "INSERT INTO t SELECT repeat('k', 40000) || i, i FROM generate_series(%d, %d) i"
+	c.do("CREATE TABLE t (id text PRIMARY KEY, n int); " + fmt.Sprintf(insert, 1, 2))
+	c.do("CREATE CHANGE STREAM s ON t")
+	c.do("CREATE CONSUMER GROUP g ON s WITH (partitions = 1, snapshot = true)")
+	c.do(fmt.Sprintf(insert, 3, 4))
+	// No view shows a group's ID. It is the only one above the stream's OID for which an empty receipt is valid.
+	const commitReceipt = "COMMIT OFFSETS ON s CONSUMER GROUP g RECEIPT '%d~%s'"
+	groupID, _ := strconv.Atoi(c.ask("SELECT oid FROM nodedb_change_streams WHERE schema = current_schema"))
+	for last := groupID + 1000; groupID < last && c.ask(fmt.Sprintf(commitReceipt, groupID, "AA")) != ""; {
+		groupID++
+	}
+	offset := ""
+	for n := 1; n <= 4; n++ { // The snapshot and the log each have two events.
+		event := c.rows("SELECT position, after->>'n' FROM CHANGES('s') CONSUMER GROUP g LIMIT 1")[0]
+		if event[1] != fmt.Sprint(n) {
+			t.Fatalf("got row %s, want row %d", event[1], n)
+		}
+		commit := func(position string) string {
+			if n%2 == 1 {
+				return c.ask("COMMIT OFFSET PARTITION 0 AT '" + position + "' ON s CONSUMER GROUP g")
+			}
+			return c.ask(fmt.Sprintf(commitReceipt, groupID, encodeReceipt(offset, position)))
+		}
+		if got := commit(event[0] + "ab"); got != "54000" {
+			t.Fatalf("committing a padded position of row %d returned %q, want 54000", n, got)
+		}
+		if got := commit(event[0]); got != "" {
+			t.Fatalf("committing the position of row %d failed with %s", n, got)
+		}
+		offset = event[0]
+	}
+}
+
+// encodeReceipt returns a receipt for the events of partition 0 between two positions.
+func encodeReceipt(from, to string) string {
+	b := []byte{0, 0} // the number of resets, and the partition
+	for _, position := range []string{from, to} {
+		raw, _ := hex.DecodeString(position)
+		b = append(binary.AppendUvarint(b, uint64(len(raw))), raw...)
+	}
+	return base64.RawURLEncoding.EncodeToString(b)
+}
+
+func allowListStaysHidden(t *testing.T, c *client) {
+	url, _ := startUnlistedReceiver(t)
+	c.do("CREATE ROLE curious")
+	curious, option := c.as("curious"), "(webhook_url = '"+url+"')"
+	curious.do("CREATE TOPIC news; CREATE CONSUMER GROUP g ON news")
+	curious.want("CREATE TOPIC jobs WITH "+option, "42501")
+	curious.want("CREATE CONSUMER GROUP h ON news WITH "+option, "42501")
+	curious.want("ALTER CONSUMER GROUP g ON news SET "+option, "42501")
+	if len(curious.notices) > 0 {
+		t.Errorf("a role that cannot define webhooks got the notices %q", curious.notices)
+	}
 }
