@@ -91,8 +91,11 @@ func (c *consumer) readBatch(tx event.Tx, limit int, takeOver bool) (b batch, er
 		}
 		b.events = append(b.events, e)
 	}
-	b.receipt, _, err = group.Token(tx.Receipt()).Receipt(c.group.ID)
-	return b, err
+	if b.receipt, _, err = group.Token(tx.Receipt()).Receipt(c.group.ID); err != nil {
+		return b, err
+	}
+	// The read may have returned events that were committed after the role was revoked.
+	return b, requireRole(tx)
 }
 
 // requireRole fails unless the transaction's role may still use webhooks.
