@@ -82,6 +82,16 @@ func (l *replayLoad) retry(do func() error) {
 	}
 }
 
+// partitionShardLeader disconnects a shard's leader from the other replicas. Gateways still reach it.
+func (c *Cluster) partitionShardLeader() {
+	leader := c.ShardLeader()
+	for _, other := range c.Of(Storage) {
+		if other != leader {
+			c.Cut(leader, other)
+		}
+	}
+}
+
 // Random transactions run while a shard is split, processes are killed, and leaders are frozen and
 // partitioned. A consumer of their change stream equals the tables AS OF every frontier that it reaches.
 func TestReplayedStreamEqualsTablesBesideFaults(t *testing.T) {
@@ -131,12 +141,7 @@ func TestReplayedStreamEqualsTablesBesideFaults(t *testing.T) {
 		leader.Resume()
 		l.awaitProgress()
 
-		leader = c.ShardLeader() // Gateways still reach the deposed leader.
-		for _, other := range c.Of(Storage) {
-			if other != leader {
-				c.Cut(leader, other)
-			}
-		}
+		c.partitionShardLeader()
 		l.awaitProgress()
 		c.Heal()
 	}

@@ -97,7 +97,7 @@ func (l *viewLoad) countDifferences(name, query string) (n int) {
 	return n
 }
 
-func TestStreamingViewsEqualTheirQueriesBesideKillsPausesAndSplits(t *testing.T) {
+func TestStreamingViewsEqualTheirQueriesBesideFaults(t *testing.T) {
 	length.Long(t)
 	t.Parallel()
 	if testing.Short() {
@@ -140,6 +140,9 @@ func TestStreamingViewsEqualTheirQueriesBesideKillsPausesAndSplits(t *testing.T)
 		l.awaitProgress()
 		gateways[1-i%2].Resume()
 		l.awaitProgress()
+		c.partitionShardLeader()
+		l.awaitProgress()
+		c.Heal()
 	}
 	l.stop.Store(true)
 	clients.Wait()
